@@ -187,6 +187,32 @@ fn a_device_that_is_unconfirmed_small_busy_or_protected_is_not_touched() {
 }
 
 #[test]
+fn bytes_that_would_be_of_no_use_on_a_device_are_refused_before_any_is_written() {
+    if !crate::skip::are_there(&["sfdisk", "mkfs.ext4", "gzip"]) {
+        return;
+    }
+    let script = r"truncate -s 16M small.img large.img new_small.img new_large.img
+        attach small; attach large -b 4096; attach new_small; attach new_large -b 4096
+        onto() { $LB restore latest --to-device $1 --confirm $1; }
+        untouched() { cmp -n 16M $1 /dev/zero; }
+        for label in gpt dos; do
+            for device in $small $large; do
+                printf 'label: %s\n,1M\n' $label | sfdisk -q --no-reread --no-tell-kernel --wipe always $device
+            done
+            $LB backup $small; ends 1 'table .* sectors of 512 bytes' onto $new_large; untouched $new_large
+            $LB backup $large; ends 1 'table .* sectors of 4096 bytes' onto $new_small; untouched $new_small
+            onto $new_large; sfdisk -d $new_large | grep -q start=; blkdiscard -qfz $new_large
+        done
+        truncate -s 8M file; mkfs.ext4 -q -b 1024 file; $LB backup ./file
+        ends 1 'file system' onto $new_large; untouched $new_large
+        gzip < file > packed; $LB backup ./packed; ends 1 'gzip -d' onto $new_small
+        printf 'QFI\373' > image; $LB backup ./image; ends 1 'qemu-img convert' onto $new_small; untouched $new_small
+        cat image > $large; $LB backup $large; blkdiscard -qfz $small; cat image > $small; $LB backup $small
+        onto $new_large; cmp $small $new_large";
+    on_disks(&World::new(), script);
+}
+
+#[test]
 fn at_a_terminal_the_name_of_the_device_must_be_typed() {
     if !crate::skip::has_script() {
         return;

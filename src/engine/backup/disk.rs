@@ -80,6 +80,7 @@ pub fn read_disk(job: &DiskJob, take: &mut dyn FnMut(&[u8]) -> bool) -> SysResul
         read_bytes: size - hole_bytes,
         chunks: ChunkList::default(),
         all_ids: None,
+        sector_bytes: Some(device.disk.sector_bytes),
         fault: use_by_others
             .or(written)
             .map(|what| format!("{what}, so the copy may be inconsistent; {ADVICE}")),

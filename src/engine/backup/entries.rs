@@ -81,6 +81,7 @@ impl EntryMaker {
         let mut entry = self.make(name, &read.stat);
         if read.stat.kind == FileKind::BlockDev {
             (entry.kind, entry.device) = (FileKind::File, Some(read.stat.rdev));
+            entry.sector_bytes = read.sector_bytes;
         }
         entry.size = read.size;
         entry.hardlink = self.group(&read.stat);

@@ -277,6 +277,7 @@ fn file_read(now: Timestamp, size: u64) -> FileRead {
         read_bytes: size,
         chunks: ChunkList::default(),
         all_ids: None,
+        sector_bytes: None,
         fault: None,
         has_changed: false,
         has_unverified_growth: false,

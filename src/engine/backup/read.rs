@@ -55,6 +55,8 @@ pub struct FileRead {
     pub chunks: ChunkList,
     /// Every chunk of a streamed file, if the reader has asked for them with an empty list.
     pub all_ids: Option<Vec<ChunkId>>,
+    /// The sector size, if a disk was read.
+    pub sector_bytes: Option<u32>,
     /// Why the contents or the metadata may be incomplete.
     pub fault: Option<String>,
     /// Whether the file changed during the read, unless data was verifiably only appended.
@@ -176,6 +178,7 @@ pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Si
         read_bytes,
         chunks: ChunkList::default(),
         all_ids: None,
+        sector_bytes: None,
         fault: fault.or(unreadable),
         has_changed,
         has_unverified_growth: has_grown && !is_recent && !is_retry,

@@ -225,6 +225,7 @@ mod tests {
             size,
             target: None,
             device: None,
+            sector_bytes: None,
             hardlink: None,
             xattrs: vec![],
             flags: 0,

@@ -70,6 +70,7 @@ pub fn entry(name: &[u8], kind: EntryKind) -> Entry {
         size: 0,
         target: None,
         device: None,
+        sector_bytes: None,
         hardlink: None,
         xattrs: vec![],
         flags: 0,

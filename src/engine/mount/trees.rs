@@ -150,6 +150,7 @@ pub fn made_up(mtime: Timestamp) -> Entry {
         size: 0,
         target: None,
         device: None,
+        sector_bytes: None,
         hardlink: None,
         xattrs: Vec::new(),
         flags: 0,

@@ -74,6 +74,8 @@ pub struct Entry {
     pub target: Option<Vec<u8>>,
     /// Major and minor number of a device node, or of the block device that a file was read from.
     pub device: Option<(u32, u32)>,
+    /// The sector size of the block device that a file was read from, if the backup has recorded it.
+    pub sector_bytes: Option<u32>,
     /// The hard link group: a file system number assigned by the snapshot, and the inode number. Entries of
     /// one snapshot with the same group and contents are hard links to one file.
     pub hardlink: Option<(u64, u64)>,
@@ -119,6 +121,8 @@ struct Line<'a> {
     /// The `device` of a file. Earlier releases would compare a `device` with that of the restored file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     disk: Option<(u32, u32)>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    sector_bytes: Option<u32>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     hardlink: Option<(u64, u64)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -217,6 +221,7 @@ pub fn encode_entry(entry: &Entry, tree: &mut Vec<u8>) -> Result<(), TreeError> 
         target64,
         device: entry.device.filter(|_| !entry.is_disk()),
         disk: entry.device.filter(|_| entry.is_disk()),
+        sector_bytes: entry.sector_bytes,
         hardlink: entry.hardlink,
         xattrs: entry.xattrs.iter().map(|(n, v)| (encode_bytes(n), BASE64.encode(v))).collect(),
         flags: entry.flags,
@@ -299,6 +304,7 @@ pub fn decode_entry(text: &[u8], number: usize) -> Result<Entry, TreeError> {
         size: line.size,
         target,
         device: line.device.or(line.disk),
+        sector_bytes: line.sector_bytes,
         hardlink: line.hardlink,
         xattrs,
         flags: line.flags,
@@ -377,6 +383,7 @@ impl Entry {
             size: 0,
             target: None,
             device: None,
+            sector_bytes: None,
             hardlink: None,
             xattrs: Vec::new(),
             flags: 0,
@@ -440,6 +447,7 @@ mod tests {
             size: 8192,
             target: None,
             device: None,
+            sector_bytes: None,
             hardlink: Some((5, 6)),
             xattrs: vec![(b"user.a".to_vec(), vec![0, 255]), (vec![0xff], vec![])],
             flags: 0x10,

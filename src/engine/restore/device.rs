@@ -6,12 +6,14 @@
 //! is left to do.
 
 mod admit;
+mod fit;
 mod transfer;
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
+use crate::base::ids::ChunkKind;
 use crate::base::monitor::{Interrupt, Monitor};
 use crate::repo::read::extents::Extents;
 use crate::repo::read::{IndexedRepository, ReadError};
@@ -102,7 +104,8 @@ impl Lost {
 }
 
 impl<'a> Target<'a> {
-    /// Opens the device at `path` for the file `entry`, unless it is protected, in use or too small.
+    /// Opens the device at `path` for the file `entry`, unless it is protected, in use, too small, or of no use
+    /// with these bytes.
     pub fn open(
         repository: &'a IndexedRepository,
         entry: &'a Entry,
@@ -110,7 +113,33 @@ impl<'a> Target<'a> {
         guards: Guards<'_>,
     ) -> Result<Self, DeviceError> {
         let device = admit::open(path, entry.size, guards)?;
-        Ok(Self { repository, entry, extents: Extents::of(repository, entry)?, device })
+        let target = Self { repository, entry, extents: Extents::of(repository, entry)?, device };
+        target.expect_fit().map(|()| target)
+    }
+
+    /// Passes if the file's beginning cannot be read: it may be lost, or in cold storage until the writing begins.
+    fn expect_fit(&self) -> Result<(), DeviceError> {
+        match self.head().and_then(|head| fit::objection(self.entry, &head, &self.device)) {
+            Some(why) => Err(DeviceError::Refused { device: self.device.disk.path.clone().into(), why }),
+            None => Ok(()),
+        }
+    }
+
+    fn head(&self) -> Option<[u8; fit::HEAD_BYTES]> {
+        let mut head = [0; fit::HEAD_BYTES];
+        let wanted = self.extents.contents_of(&(0..self.entry.size.min(head.len() as u64)));
+        let mut contents = Vec::new();
+        for number in self.extents.chunks_of(&wanted) {
+            contents
+                .extend(self.repository.read_chunk(ChunkKind::Data, self.extents.ids().get(number)?).ok()?);
+        }
+        let mut rest = &contents[..];
+        for place in self.extents.places_of(wanted) {
+            let (now, later) = rest.split_at_checked((place.end - place.start) as usize)?;
+            head.get_mut(place.start as usize..place.end as usize)?.copy_from_slice(now);
+            rest = later;
+        }
+        Some(head)
     }
 
     pub fn disk(&self) -> &Disk {

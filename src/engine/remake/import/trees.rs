@@ -131,6 +131,7 @@ pub fn bare(name: &[u8], kind: EntryKind, mode: u32, (uid, gid): (u32, u32), mti
         size: 0,
         target: None,
         device: None,
+        sector_bytes: None,
         hardlink: None,
         xattrs: Vec::new(),
         flags: 0,

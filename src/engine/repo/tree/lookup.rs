@@ -214,6 +214,7 @@ mod tests {
             size: 0,
             target: target.map(Into::into),
             device: None,
+            sector_bytes: None,
             hardlink: None,
             xattrs: Vec::new(),
             flags: 0,

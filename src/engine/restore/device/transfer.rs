@@ -151,6 +151,7 @@ impl Target<'_> {
     /// Writes `differences`, and waits until they are on the medium. Damage costs only the chunks that it has
     /// hit.
     pub fn write(&self, differences: &Differences, watch: Watch<'_>) -> Result<Lost, DeviceError> {
+        self.expect_fit()?;
         watch.begin("restoring", differences.bytes());
         for range in &differences.zeros {
             self.device.write_zeros(range.clone())?;

@@ -353,6 +353,7 @@ pub fn entry(name: &str, kind: EntryKind) -> Entry {
         size: 0,
         target: None,
         device: None,
+        sector_bytes: None,
         hardlink: None,
         xattrs: Vec::new(),
         flags: 0,

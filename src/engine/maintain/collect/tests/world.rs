@@ -423,6 +423,7 @@ fn file(name: &str, ids: Vec<ChunkId>, size: u64) -> Entry {
         size,
         target: None,
         device: None,
+        sector_bytes: None,
         hardlink: None,
         xattrs: vec![],
         flags: 0,

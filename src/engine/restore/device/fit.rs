@@ -1,0 +1,118 @@
+//! Tells from the beginning of a file whether a device would be usable with its bytes. Reading them back shows only
+//! that they have arrived.
+
+use crate::repo::tree::Entry;
+use crate::sys::block::Device;
+
+/// Reaches the header of a GPT behind a sector of any size.
+pub(super) const HEAD_BYTES: usize = 8192;
+const SECTOR_SIZES: [u64; 2] = [512, 4096];
+/// Where each format has its mark, the mark, and its name.
+const IMAGES: [(usize, &[u8], &str); 5] = [
+    (0, b"QFI\xfb", "qcow2"),
+    (0, b"KDMV", "VMDK"),
+    (0, b"vhdxfile", "VHDX"),
+    (0, b"conectix", "VHD"),
+    (64, b"\x7f\x10\xda\xbe", "VDI"),
+];
+const COMPRESSORS: [(&[u8], &str); 5] = [
+    (b"\x1f\x8b\x08", "gzip"),
+    (b"\xfd7zXZ\0", "xz"),
+    (b"\x28\xb5\x2f\xfd", "zstd"),
+    (b"\x04\x22\x4d\x18", "lz4"),
+    (b"BZh91AY&SY", "bzip2"),
+];
+
+type Head = [u8; HEAD_BYTES];
+
+fn has(head: &Head, at: usize, mark: &[u8]) -> bool {
+    head.get(at..at + mark.len()) == Some(mark)
+}
+
+/// A number whose lowest byte comes first.
+fn number(bytes: &[u8]) -> u64 {
+    bytes.iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte))
+}
+
+/// Why the file `entry`, which begins with `head`, is of no use on `device`.
+pub(super) fn objection(entry: &Entry, head: &Head, device: &Device) -> Option<String> {
+    let sector = u64::from(device.disk.sector_bytes);
+    // Earlier releases have recorded no sector size.
+    let is_origin = entry.device == Some(device.stat.rdev) && entry.size == device.disk.size_bytes;
+    let recorded = entry.sector_bytes.map(u64::from).or(is_origin.then_some(sector));
+    if recorded == Some(sector) {
+        return None;
+    }
+    // A volume may hold an image for a virtual machine, and gets it back as it was.
+    if let Some(why) = wrapping(head).filter(|_| !entry.is_disk()) {
+        return Some(why);
+    }
+    let (what, own) = other_sectors(head, entry.size, recorded, sector)?;
+    Some(format!(
+        "the {what} in the snapshot is made for sectors of {own} bytes, and this device has sectors of {sector}; take \
+         one with sectors of {own}, or copy the files (`lifeboat man disks`)"
+    ))
+}
+
+fn wrapping(head: &Head) -> Option<String> {
+    if let Some((.., name)) = IMAGES.iter().find(|(at, mark, _)| has(head, *at, mark)) {
+        return Some(format!(
+            "the file is a {name} image, not a raw one; restore it with --target, and write it with `qemu-img convert -O raw`"
+        ));
+    }
+    let (_, name) = COMPRESSORS.iter().find(|(mark, _)| has(head, 0, mark))?;
+    Some(format!("the file is compressed; pass what `lifeboat cat` prints through `{name} -d` to the device"))
+}
+
+/// What in the image of `size` bytes cannot be used with sectors of `sector` bytes, and the size that it is made for.
+fn other_sectors(head: &Head, size: u64, recorded: Option<u64>, sector: u64) -> Option<(&'static str, u64)> {
+    const TABLE: &str = "partition table";
+    let is_gpt = |sector: &u64| has(head, *sector as usize, b"EFI PART");
+    if let Some(own) = SECTOR_SIZES.into_iter().find(is_gpt) {
+        return (!is_gpt(&sector)).then_some((TABLE, own));
+    }
+    if let Some(end) = dos_end(head) {
+        // A DOS table does not name its unit, but must fit into its disk.
+        let own = recorded.or((end * sector > size && end * 512 <= size).then_some(512))?;
+        return (own != sector).then_some((TABLE, own));
+    }
+    file_system_unit(head).filter(|unit| *unit < sector).map(|unit| ("file system", unit.max(512)))
+}
+
+/// The sector after the last partition of a DOS table.
+fn dos_end(head: &Head) -> Option<u64> {
+    let entries = head[446..510].as_chunks::<16>().0;
+    let is_table = has(head, 510, b"\x55\xaa") && entries.iter().all(|entry| entry[0] & 0x7f == 0);
+    let used = entries.iter().filter(|entry| is_table && entry[4] != 0 && number(&entry[8..12]) > 0);
+    used.map(|entry| number(&entry[8..12]) + number(&entry[12..])).max()
+}
+
+/// The smallest part of its device that a file system addresses: ext2 to ext4, XFS, or FAT and NTFS.
+fn file_system_unit(head: &Head) -> Option<u64> {
+    let unit = if has(head, 1080, b"\x53\xef") {
+        1024 << number(&head[1048..1052]).min(6)
+    } else if has(head, 0, b"XFSB") {
+        number(&[head[103], head[102]])
+    } else if has(head, 510, b"\x55\xaa") && [0xeb, 0xe9].contains(&head[0]) {
+        number(&head[11..13])
+    } else {
+        return None;
+    };
+    (unit >= 512 && unit.is_power_of_two()).then_some(unit)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{HEAD_BYTES, other_sectors};
+
+    #[test]
+    fn a_dos_table_without_a_recorded_sector_size_is_refused_where_it_would_not_fit() {
+        let mut head = [0; HEAD_BYTES];
+        head[450] = 0x83;
+        head[454..462].copy_from_slice(&[2048u32.to_le_bytes(), 30_720u32.to_le_bytes()].concat());
+        head[510..512].copy_from_slice(b"\x55\xaa");
+        assert_eq!(other_sectors(&head, 16 << 20, None, 4096), Some(("partition table", 512)));
+        assert_eq!(other_sectors(&head, 16 << 20, None, 512), None);
+        assert_eq!(other_sectors(&head, 128 << 20, None, 4096), None);
+    }
+}
