@@ -16,6 +16,7 @@ use crate::sys::clock::SystemClock;
 use crate::sys::file::create_private_dir;
 use crate::sys::lock::{Lock, LockError};
 use crate::system::capture::contribute::SystemContributor;
+use crate::system::coverage::Scope;
 
 /// A job that no other process runs: one might stop an application that the other is about to start.
 #[derive(Debug)]
@@ -79,10 +80,13 @@ pub fn complete<C: Caller>(caller: &C) -> Result<Work, C::Failure> {
 pub fn resolve(work: &Work, caller: &impl Caller) -> Result<Resolved, BackupError> {
     let interrupt = caller.interrupt();
     let mut attached: Vec<_> = work.dumps.iter().map(|dump| dump.contributor(interrupt)).collect();
+    let prepared = prepare(&work.options)?;
     if let Some(options) = &work.system {
-        attached.push(Box::new(SystemContributor::new(options.clone(), interrupt.clone())));
+        let scope = Scope { sources: prepared.source_paths(), rules: prepared.rules() };
+        let stores = work.options.filter.own.clone();
+        attached.push(Box::new(SystemContributor::new(options.clone(), scope, stores, interrupt.clone())));
     }
-    let mut resolved = prepare(&work.options)?.attach(attached)?;
+    let mut resolved = prepared.attach(attached)?;
     if let Some(before) = caller.earlier() {
         resolved.judge = Some(Box::new(move |counts| suspicion(&before, counts).map(|(sign, _)| sign)));
     }

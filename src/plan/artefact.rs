@@ -194,6 +194,9 @@ pub struct Files {
     /// The first 1,000 existing files that differed at build time and will be overwritten.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub overwritten: Vec<ExactPath>,
+    /// File systems of a rebuilt machine whose files no snapshot of the plan has.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unfilled: Vec<String>,
     pub amount: Amount,
     pub packs: Vec<PackUse>,
 }

@@ -7,6 +7,7 @@
 pub mod action;
 pub mod capture;
 pub mod container;
+pub mod coverage;
 pub mod diff;
 pub mod freeze;
 pub mod model;

@@ -181,6 +181,7 @@ mod sftp;
 mod signals;
 #[path = "../support/skip.rs"]
 mod skip;
+mod small_machine;
 mod sources;
 mod sshd;
 mod stock;

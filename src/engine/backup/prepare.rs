@@ -11,7 +11,7 @@ use crate::backup::guard::FilesGuard;
 use crate::backup::options::{BackupOptions, Source};
 use crate::backup::roots::{Sources, resolve};
 use crate::backup::stream;
-use crate::filter::Filter;
+use crate::filter::{Filter, Rules};
 use crate::repo::snapshot::attachment::{Contributor, DIRECTORY};
 use crate::repo::snapshot::{Statistics, Suspicion};
 use crate::sources::root::RootNode;
@@ -51,6 +51,11 @@ impl Resolved {
     /// The sources that are paths, as they are on this machine.
     pub fn source_paths(&self) -> Vec<PathBuf> {
         self.roots.as_ref().map(RootNode::sources).unwrap_or_default()
+    }
+
+    /// The rules, as the snapshot will have them.
+    pub fn rules(&self) -> Rules {
+        self.filter.kept().unwrap_or_default()
     }
 
     /// For each `(from, to)` in `redirects`, reads files from `to` but records them under `from`. `missing`

@@ -3,6 +3,9 @@
 //!
 //! Patterns are stored as they were compiled, with links in their paths already resolved.
 
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::Path;
+
 use serde::{Deserialize, Serialize};
 
 use crate::filter::options::FilterOptions;
@@ -51,6 +54,18 @@ impl Rules {
             xattrs: options.xattr_names.clone(),
             one_file_system: options.one_file_system,
         }
+    }
+
+    pub fn stay_on_one(&self) -> bool {
+        self.one_file_system
+    }
+
+    /// True if a pattern leaves out the directory `path` of the source `source`, or all that it holds.
+    pub fn name(&self, path: &Path, source: &Path) -> bool {
+        let Ok(rules) = self.compile().map(|filter| filter.of_stored()) else { return false };
+        let judge = |path: &Path| rules.judge_unseen(path.as_os_str().as_bytes(), None);
+        path.ancestors().take_while(|above| *above != source).any(|above| judge(above).is_some())
+            || judge(&path.join("any")).is_some_and(|reason| reason.is_about_all())
     }
 
     /// The rules for a restore, which has its own for other file systems: it never deletes there.

@@ -16,6 +16,7 @@ mod doubts;
 mod kept;
 mod links;
 mod marks;
+mod never;
 mod options;
 mod pattern;
 mod reason;
@@ -23,9 +24,8 @@ mod rules;
 mod spellings;
 mod stored;
 
-use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use rustix::fs::StatxAttributes;
 
@@ -38,6 +38,7 @@ pub use self::spellings::at_home;
 pub use self::stored::Patterns;
 
 use self::marks::Mark;
+use self::never::{Kernel, Never};
 use self::pattern::Rule;
 use self::rules::{Layer, RuleSet};
 use crate::sys::dir::{DirHandle, Listed, Listing};
@@ -54,6 +55,8 @@ pub struct Filter {
     wanted: Arc<Wanted>,
     rules: Arc<RuleSet>,
     own: Vec<PathBuf>,
+    /// Read for the first source.
+    kernel: OnceLock<Kernel>,
     kept: Rules,
 }
 
@@ -82,8 +85,7 @@ pub struct DirFilter {
     wanted: Arc<Wanted>,
     /// The source's metadata; set only with `one_file_system`.
     source: Option<Arc<Stat>>,
-    /// Device and inode of directories that are never backed up.
-    own: Arc<[(u64, u64)]>,
+    never: Arc<Never>,
     layers: Option<Arc<Layer>>,
     /// True if any entry could be left out here.
     judges: bool,
@@ -121,7 +123,13 @@ impl Filter {
             one_file_system: options.one_file_system,
             ignore_files: options.ignore_files,
         };
-        Ok(Self { wanted: Arc::new(wanted), rules: options::compile(rules)?, own: options.own, kept })
+        Ok(Self {
+            wanted: Arc::new(wanted),
+            rules: options::compile(rules)?,
+            own: options.own,
+            kernel: OnceLock::new(),
+            kept,
+        })
     }
 
     /// Excludes the directories `own`, regardless of other rules.
@@ -143,16 +151,14 @@ impl Filter {
         };
         let layers = (!rules.is_empty()).then(|| Layer::new(rules, b"/", None));
         let source = self.wanted.one_file_system.then(|| Arc::new(source_stat.clone()));
-        // Directories that do not exist need no excluding.
-        let own = self.own.iter().filter_map(|path| std::fs::metadata(path).ok());
-        let own = own.map(|found| (found.dev(), found.ino())).collect();
-        DirFilter::new(self.wanted.clone(), source, own, layers)
+        let never = Never::new(&self.own, self.kernel.get_or_init(Kernel::of_system), source_stat);
+        DirFilter::new(self.wanted.clone(), source, Arc::new(never), layers)
     }
 
     /// A filter for matching the patterns against entries already in a snapshot.
     pub fn of_stored(&self) -> DirFilter {
         let layers = (!self.rules.is_empty()).then(|| Layer::new(self.rules.clone(), b"/", None));
-        DirFilter::new(self.wanted.clone(), None, Arc::from([]), layers)
+        DirFilter::new(self.wanted.clone(), None, Arc::default(), layers)
     }
 
     /// Patterns of the job that have matched nothing so far, as the user wrote them.
@@ -170,12 +176,12 @@ impl DirFilter {
     fn new(
         wanted: Arc<Wanted>,
         source: Option<Arc<Stat>>,
-        own: Arc<[(u64, u64)]>,
+        never: Arc<Never>,
         layers: Option<Arc<Layer>>,
     ) -> Self {
         let asks = wanted.larger_than.is_some() || wanted.nodump || !wanted.xattrs.is_empty();
-        let judges = asks || source.is_some() || layers.is_some() || !own.is_empty();
-        Self { wanted, source, own, layers, judges }
+        let judges = asks || source.is_some() || layers.is_some() || never.has_entries();
+        Self { wanted, source, never, layers, judges }
     }
 
     /// Whether `one_file_system` is set and the directory `stat` is on a different file system from the
@@ -206,7 +212,8 @@ impl DirFilter {
         // Opening an automount point would mount something.
         let is_trigger = listed.stat.attributes & StatxAttributes::AUTOMOUNT.bits() != 0;
         let is_other = self.is_elsewhere(&listed.stat) || self.source.is_some() && is_trigger;
-        is_other.then_some(Reason::OtherFileSystem)
+        let is_of_kernel = || self.never.is_of_kernel(&listed.stat).then_some(Reason::Kernel);
+        is_other.then_some(Reason::OtherFileSystem).or_else(is_of_kernel)
     }
 
     /// The rules inside a directory that has just been opened and listed, and whether its contents are
@@ -235,7 +242,7 @@ impl DirFilter {
             return self;
         }
         let layers = Layer::new(Arc::new(rules), path, self.layers);
-        Self::new(self.wanted, self.source, self.own, Some(layers))
+        Self::new(self.wanted, self.source, self.never, Some(layers))
     }
 
     /// The reason, if all the contents of `dir` are excluded.
@@ -268,8 +275,8 @@ impl DirFilter {
     fn judge_closely(&self, dir: &DirHandle, path: &[u8], listed: &Listed) -> Option<Reason> {
         let (wanted, stat) = (&*self.wanted, &listed.stat);
         let is_dir = stat.kind == FileKind::Dir;
-        if is_dir && self.own.contains(&(stat.dev, stat.ino)) {
-            return Some(Reason::Own);
+        if let Some(reason) = self.never.judge(stat) {
+            return Some(reason);
         }
         if wanted.nodump && stat.attributes & StatxAttributes::NODUMP.bits() != 0 {
             return Some(Reason::NoDump);

@@ -32,6 +32,10 @@ pub enum Reason {
     OtherFileSystem,
     /// The entry is the repository, or lifeboat's own local data.
     Own,
+    /// The entry is on a file system such as /proc.
+    Kernel,
+    /// The kernel swaps to the file.
+    Swap,
 }
 
 impl Reason {
@@ -68,6 +72,8 @@ impl fmt::Display for Reason {
             Reason::NoDump => f.write_str("flagged nodump"),
             Reason::Xattr(name) => write!(f, "has the attribute {}", show_path(name.as_bytes())),
             Reason::OtherFileSystem => f.write_str("on another file system"),
+            Reason::Kernel => f.write_str("a file system of the kernel"),
+            Reason::Swap => f.write_str("an active swap file"),
             Reason::Own => {
                 f.write_str("lifeboat's own data: the repository, a mount of it, its cache or its state")
             }

@@ -13,6 +13,41 @@ const TABLE: &str = "/proc/self/mountinfo";
 /// The source of the mounts that `lifeboat mount` makes.
 pub const OWN_SOURCE: &str = "lifeboat";
 
+/// File systems in which the kernel shows its own state. It makes them anew at every boot.
+pub const KERNEL_KINDS: [&str; 21] = [
+    "binfmt_misc",
+    "bpf",
+    "cgroup",
+    "cgroup2",
+    "configfs",
+    "debugfs",
+    "devpts",
+    "devtmpfs",
+    "efivarfs",
+    "fusectl",
+    "hugetlbfs",
+    "mqueue",
+    "nfsd",
+    "nsfs",
+    "proc",
+    "pstore",
+    "rpc_pipefs",
+    "securityfs",
+    "selinuxfs",
+    "sysfs",
+    "tracefs",
+];
+
+/// The files that the kernel swaps to.
+pub fn swap_files() -> Vec<PathBuf> {
+    let file = |line: &[u8]| {
+        let mut words = line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
+        let (name, kind) = (words.next()?, words.next()?);
+        (kind == b"file").then(|| PathBuf::from(OsString::from_vec(unescape(name))))
+    };
+    fs::read("/proc/swaps").unwrap_or_default().split(|byte| *byte == b'\n').filter_map(file).collect()
+}
+
 /// Whether this kernel can mount file systems of the type `kind`, or has a module that can.
 pub fn can_mount(kind: &str) -> bool {
     let known = fs::read_to_string("/proc/filesystems").unwrap_or_default();
@@ -144,6 +179,16 @@ impl Mount {
             Err(error) if error.is_not_found() || error.is_denied() && self.is_of_a_program() => Ok(()),
             synced => synced,
         }
+    }
+
+    pub fn is_of_kernel(&self) -> bool {
+        KERNEL_KINDS.contains(&self.kind.as_str())
+    }
+
+    /// The device number, as `stat` has it.
+    pub fn number(&self) -> Option<u64> {
+        let (major, minor) = self.device.split_once(':')?;
+        Some(rustix::fs::makedev(major.parse().ok()?, minor.parse().ok()?))
     }
 
     /// Whether the mount is backed by a local device.

@@ -324,8 +324,13 @@ impl Shared<'_> {
                 entry.why
             ));
         }
-        if summary.incomplete_count > 0 {
-            let entries = summary.incomplete_count;
+        for point in &files.unfilled {
+            context
+                .operator
+                .note(&format!("{}: {point} stays empty: the snapshot does not have it", step.id));
+        }
+        let entries = summary.incomplete_count + files.unfilled.len() as u64;
+        if entries > 0 {
             lock(&self.incomplete).insert(step.id.clone());
             self.note(&Line::Incomplete { step: step.id.clone(), entries })?;
         }

@@ -39,6 +39,10 @@ pub struct Machine {
     pub state: Option<SystemState>,
     /// All actions of a rebuild, in order.
     pub actions: Vec<Action>,
+    /// The mount points of the file systems that a rebuild makes.
+    pub points: Vec<String>,
+    /// The actions that programs of the rebuilt machine need.
+    binds: Vec<String>,
     pub disks: Vec<Disk>,
     pub found: BTreeMap<String, DiskFound>,
     pub warnings: Vec<String>,
@@ -112,7 +116,7 @@ impl Machine {
         let asked = BareMetal { state: &state, disks: &mapped, root: &target.root, options: &options };
         let rebuild = bare_metal::plan(&asked).map_err(|error| fault("disks", chain(&error)))?;
         expect_drivers(&rebuild.actions)?;
-        machine.actions = rebuild.actions;
+        (machine.actions, machine.points, machine.binds) = (rebuild.actions, rebuild.points, rebuild.binds);
         machine.warnings.extend(rebuild.warnings);
         Ok(machine)
     }
@@ -212,6 +216,27 @@ impl Machine {
             }));
         }
         Ok(steps)
+    }
+
+    /// Makes each step that runs a program of the rebuilt machine wait for /dev and /proc there, unless those wait for it.
+    pub fn bind_first(&self, steps: &mut [Step]) {
+        let is_bind =
+            |step: &&Step| matches!(&step.work, Work::Action(action) if self.binds.contains(&action.id));
+        let binds: Vec<String> = steps.iter().filter(is_bind).map(|step| step.id.clone()).collect();
+        let (mut earlier, mut open) = (BTreeSet::new(), binds.clone());
+        while let Some(id) = open.pop() {
+            let step = steps.iter().find(|step| step.id == id).filter(|_| !earlier.contains(&id));
+            open.extend(step.iter().flat_map(|step| step.needs.iter().chain(&step.after)).cloned());
+            earlier.insert(id);
+        }
+        for step in steps.iter_mut().filter(|step| !earlier.contains(&step.id)) {
+            if let Work::Action(action) = &mut step.work
+                && action.commands_mut().any(|command| command.chroot.is_some())
+            {
+                let new: Vec<String> = binds.iter().filter(|id| !step.needs.contains(id)).cloned().collect();
+                step.needs.extend(new);
+            }
+        }
     }
 
     /// The steps that pull the images of captured containers, each by its digest.

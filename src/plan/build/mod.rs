@@ -3,6 +3,7 @@
 mod cluster;
 mod component;
 pub mod databases;
+mod filling;
 pub mod forecast;
 pub mod graph;
 pub mod machine;
@@ -113,6 +114,8 @@ pub fn build(context: &Context<'_>) -> Result<Plan, PlanError> {
             snapshot: snapshot.id,
         });
     }
+    machine.bind_first(&mut steps);
+    let empty = filling::mark(context, &machine, &snapshots, &mut steps)?;
     let steps = graph::sort(steps)?;
     let tools = look::tools(&steps);
     let content = Content {
@@ -136,7 +139,8 @@ pub fn build(context: &Context<'_>) -> Result<Plan, PlanError> {
     };
     let missing = tools.into_iter().filter(|(_, hash)| hash.is_none()).map(|(name, _)| name).collect();
     let mut forecast = forecast::forecast(context, &content, missing)?;
-    forecast.warnings.extend(machine.warnings);
+    forecast.warnings.extend(machine.warnings.into_iter().chain(empty.warnings));
+    forecast.missing += empty.missing;
     shortfalls.into_iter().for_each(|shortfall| shortfall.note(&mut forecast));
     Plan::new(content, forecast)
 }

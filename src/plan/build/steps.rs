@@ -79,6 +79,7 @@ impl ComponentContext<'_> {
             read_back: component.read_back,
             sample: component.sample,
             overwritten: Vec::new(),
+            unfilled: Vec::new(),
             amount: Amount::default(),
             packs: Vec::new(),
         };

@@ -1,21 +1,59 @@
 //! The captured state as an attachment: `/.lifeboat/system`.
 
+use std::path::{Path, PathBuf};
+
 use crate::base::monitor::{Interrupt, Silent};
 use crate::repo::snapshot::attachment::{
     AttachedFile, Attachment, ContributeError, Contributor, KIND_SYSTEM, Necessity, Sink,
 };
+use crate::sys::quote::printed;
 use crate::system::capture::{Options, capture};
+use crate::system::coverage::{Fate, Scope};
+use crate::system::model::storage::Storage;
 use crate::system::model::{DIRECTORY, FILE_NAME, Outcome, SCHEMA};
 
 /// Captures the system when it is called, and writes the document and the files to the snapshot.
 pub struct SystemContributor {
     options: Options,
+    scope: Scope,
+    /// The directories of repositories.
+    stores: Vec<PathBuf>,
     interrupt: Interrupt,
 }
 
 impl SystemContributor {
-    pub fn new(options: Options, interrupt: Interrupt) -> Self {
-        Self { options, interrupt }
+    pub fn new(options: Options, scope: Scope, stores: Vec<PathBuf>, interrupt: Interrupt) -> Self {
+        let stores = stores.iter().filter_map(|store| store.canonicalize().ok()).collect();
+        Self { options, scope, stores, interrupt }
+    }
+
+    /// Names the file systems that a backup of the whole machine lacks.
+    fn compare(&self, storage: &Storage, sink: &mut dyn Sink) {
+        for (point, fate) in self.scope.fates(storage) {
+            let (path, word) = (Path::new(point), printed(point));
+            let (why, remedy) = match fate {
+                Fate::Saved | Fate::Excluded => continue,
+                // A file that is mounted by itself is saved with its directory.
+                Fate::Passed if path.is_file() || self.has_only_stores(path) => continue,
+                Fate::Passed => ("it is a file system of its own", "add it to the sources"),
+                Fate::Unmounted => ("fstab has it, but it is not mounted", "mount it"),
+            };
+            sink.lack(&format!(
+                "{word} is not saved, so a rebuilt machine would lack it: {why}; {remedy}, or leave it out with --exclude {word}"
+            ));
+        }
+    }
+
+    /// True if `directory` has nothing but repositories, as a disk for backups does.
+    fn has_only_stores(&self, directory: &Path) -> bool {
+        let is_spare = |entry: std::fs::DirEntry| {
+            entry.file_name() == "lost+found" || self.has_only_stores(&entry.path())
+        };
+        self.stores.iter().any(|store| store == directory)
+            || self.stores.iter().any(|store| store.starts_with(directory))
+                && directory
+                    .read_dir()
+                    .is_ok_and(|mut entries| entries.all(|entry| entry.is_ok_and(is_spare)))
     }
 }
 
@@ -59,6 +97,9 @@ impl Contributor for SystemContributor {
             state.storage.mounts.iter().any(|one| one.target == "/" && one.source.starts_with("/dev/"));
         if is_unknown || is_on_disk && state.storage.devices.is_empty() {
             sink.lack("the disks were not captured, so the machine cannot be rebuilt from this snapshot");
+        }
+        if self.scope.is_whole() {
+            self.compare(&state.storage, sink);
         }
         let document = state.to_json().map_err(|error| failed(error.to_string()))?;
         attachment.details.insert("os".to_owned(), state.host.os.title.clone());

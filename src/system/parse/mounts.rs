@@ -9,38 +9,12 @@ use crate::sys::mounts;
 use crate::system::model::storage::mounts::{CrypttabEntry, FstabEntry, Mount, Swap};
 use crate::system::parse::{json, text};
 
-/// File systems that the kernel creates itself at every boot.
-const KERNEL_TYPES: [&str; 22] = [
-    "autofs",
-    "binfmt_misc",
-    "bpf",
-    "cgroup",
-    "cgroup2",
-    "configfs",
-    "debugfs",
-    "devpts",
-    "devtmpfs",
-    "efivarfs",
-    "fusectl",
-    "hugetlbfs",
-    "mqueue",
-    "nsfs",
-    "proc",
-    "pstore",
-    "ramfs",
-    "rpc_pipefs",
-    "securityfs",
-    "selinuxfs",
-    "sysfs",
-    "tracefs",
-];
-
 /// False for kernel and container mounts.
 fn is_kept(mount: &Mount) -> bool {
-    let passing = ["/run/", "/var/lib/docker/", "/var/lib/containers/", "/snap/", "/proc/", "/sys/", "/dev/"];
-    !KERNEL_TYPES.contains(&mount.fs_type.as_str())
-        && !passing.iter().any(|below| mount.target.starts_with(below))
-        && mount.target.starts_with('/')
+    let kind = mount.fs_type.as_str();
+    !mounts::KERNEL_KINDS.contains(&kind)
+        && !["autofs", "ramfs"].contains(&kind)
+        && Mount::is_recorded_at(&mount.target)
 }
 
 pub fn parse_findmnt(output: &str) -> Option<Vec<Mount>> {

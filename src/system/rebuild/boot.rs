@@ -19,6 +19,13 @@ const BOUND: &[&str] = &["/dev", "/proc", "/sys", "/run"];
 const EFI_VARIABLES: &str = "/sys/firmware/efi/efivars";
 const EFI_DIRECTORY: &str = "/boot/efi";
 
+/// Makes the swap file `$0` of `$1` bytes, which backups leave out, unless its disk is left out too. btrfs swaps only
+/// to a file that it does not copy on writes.
+const SWAP_FILE: &str = r#"set -e; [ ! -e "$0" ] && [ -d "${0%/*}/" ] || exit 0
+umask 077; new=$0.lifeboat; rm -f "$new"; : > "$new"; chattr +C "$new" 2> /dev/null || true
+fallocate -l "$1" "$new" || head -c "$1" /dev/zero > "$new"
+mkswap "$new" > /dev/null; mv "$new" "$0""#;
+
 pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
     let mut needs = rebuild.mounts.clone();
     needs.extend(
@@ -29,6 +36,7 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
     for path in bound {
         let action = bind(stack.root, path, &needs);
         needs.push(action.id.clone());
+        rebuild.binds.push(action.id.clone());
         rebuild.actions.push(action);
     }
     let maker = BootPlanner { stack, is_rpm: stack.state.packages.manager == PackageManager::Rpm };
@@ -61,6 +69,12 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
     }
     if let Some((title, command)) = maker.entry() {
         add("boot-entry", &title, vec![command]);
+    }
+    for swap in stack.storage().swaps.iter().filter(|swap| swap.is_file && swap.name.starts_with('/')) {
+        // The kernel does not count the page with the header.
+        let bytes = swap.size_bytes.div_ceil(1 << 20).saturating_mul(1 << 20).to_string();
+        let command = maker.inside(&["sh", "-c", SWAP_FILE, &swap.name, &bytes]);
+        add(&format!("swap:{}", swap.name), &format!("make the swap file {}", swap.name), vec![command]);
     }
     Ok(())
 }

@@ -330,6 +330,7 @@ fn mounts(stack: &Stack<'_>, made: &BTreeMap<&str, String>, rebuild: &mut Rebuil
         action.needs.extend(holder.map(|(_, id)| id.clone()));
         above.push((target, action.id.clone()));
         rebuild.mounts.push(action.id.clone());
+        rebuild.points.push(target.to_owned());
         rebuild.actions.push(action);
     }
 }

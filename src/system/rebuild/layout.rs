@@ -7,6 +7,7 @@
 use crate::system::action::Place;
 use crate::system::model::storage::content::{Content, PartitionTable};
 use crate::system::model::storage::{Device, DeviceKind, Partition};
+use crate::system::parse::sfdisk;
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::request::{Mapped, Room};
 use crate::system::rebuild::stack::{Placed, Stack};
@@ -19,6 +20,7 @@ const GPT_ENTRIES_BYTES: u64 = 16 << 10;
 const SPARE_BYTES: u64 = 64 << 20;
 /// Maximum number of sectors that a DOS table can address.
 const DOS_SECTORS: u64 = 1 << 32;
+const FIRST_LOGICAL: u32 = 5;
 
 impl Stack<'_> {
     /// Places the partitions, and computes the sizes of the devices on them.
@@ -92,8 +94,11 @@ fn place<'a>(
     let Some(mapped) = stack.mapping.get(disk.key.as_str()) else { return Ok(Vec::new()) };
     let children: Vec<(&Device, &Partition)> = partitions(stack, disk).collect();
     let end = end_of(table, mapped);
-    let used = children.iter().map(|(device, part)| part.start_bytes.saturating_add(device.size_bytes));
-    let used = used.max().unwrap_or(0);
+    let old = |(device, part): &(&Device, &Partition)| Placed {
+        start_bytes: part.start_bytes,
+        size_bytes: if part.is_extended { extended_bytes(table, part, &children) } else { device.size_bytes },
+    };
+    let used = children.iter().map(|child| old(child).end_bytes()).max().unwrap_or(0);
     let flexible = flexible(stack, &children);
     // Round down, so that growth never exceeds the free space and shrinking always covers the shortfall.
     let room = (i128::from(end) - i128::from(used)).div_euclid(i128::from(ALIGN_BYTES));
@@ -124,13 +129,24 @@ fn place<'a>(
         }
         _ => 0,
     };
-    let placed = children.iter().map(|(device, part)| {
-        let old = Placed { start_bytes: part.start_bytes, size_bytes: device.size_bytes };
-        (device.key.as_str(), shifted(old, part, flexible, change))
-    });
+    let placed =
+        children.iter().map(|child| (child.0.key.as_str(), shifted(old(child), child.1, flexible, change)));
     let placed: Vec<_> = placed.collect();
     check_alignment(mapped, disk, &children, &placed)?;
     Ok(placed)
+}
+
+/// The size of an extended partition. Its device does not tell: the kernel shows only the first sectors.
+fn extended_bytes(table: &PartitionTable, extended: &Partition, all: &[(&Device, &Partition)]) -> u64 {
+    let dumped = table.dump.as_deref().and_then(|dump| sfdisk::parse(dump, table.sector_bytes));
+    let dumped =
+        dumped.into_iter().flat_map(|(_, all)| all).filter(|one| one.partition.number == extended.number);
+    let inside =
+        all.iter().filter(|(_, part)| part.number >= FIRST_LOGICAL || part.number == extended.number);
+    let reached = inside.map(|(device, part)| {
+        part.start_bytes.saturating_add(device.size_bytes).saturating_sub(extended.start_bytes)
+    });
+    dumped.map(|one| one.size_bytes).chain(reached).max().unwrap_or(0)
 }
 
 /// The partitions of `disk` in the order of their numbers.

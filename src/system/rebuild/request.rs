@@ -73,4 +73,8 @@ pub struct Rebuild {
     pub warnings: Vec<String>,
     /// Ids of the actions that mount file systems: restoring files needs all of them.
     pub mounts: Vec<String>,
+    /// The mount points of those, as the rebuilt machine has them.
+    pub points: Vec<String>,
+    /// Ids of the actions that give the new root /dev, /proc and the like: its own programs need all of them.
+    pub binds: Vec<String>,
 }

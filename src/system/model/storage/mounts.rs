@@ -18,6 +18,15 @@ pub struct Mount {
     pub propagation: Option<String>,
 }
 
+impl Mount {
+    /// False for the places where mounts come and go with programs.
+    pub fn is_recorded_at(target: &str) -> bool {
+        let passing =
+            ["/run/", "/var/lib/docker/", "/var/lib/containers/", "/snap/", "/proc/", "/sys/", "/dev/"];
+        target.starts_with('/') && !passing.iter().any(|below| target.starts_with(below))
+    }
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FstabEntry {

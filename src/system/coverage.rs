@@ -1,0 +1,144 @@
+//! Compares the file systems that a machine says it has with what a backup has taken.
+//!
+//! The answer comes from the captured state, the sources and the rules alone. All three are in a snapshot, so a
+//! rebuild gets the same one as the backup, also for the snapshots of earlier releases.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use crate::filter::Rules;
+use crate::system::model::storage::Storage;
+use crate::system::model::storage::mounts::Mount;
+
+/// File systems that are made once, from files that lie elsewhere.
+const IMAGES: [&str; 4] = ["squashfs", "erofs", "iso9660", "udf"];
+
+/// What a backup was asked to take.
+#[derive(Clone, Debug, Default)]
+pub struct Scope {
+    pub sources: Vec<PathBuf>,
+    pub rules: Rules,
+}
+
+/// What became of the files of a file system; the better fate is the lower.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Fate {
+    Saved,
+    /// A pattern names it.
+    Excluded,
+    /// It is no source, and the backup has stayed on the file systems of those.
+    Passed,
+    /// fstab has it, and its device is there.
+    Unmounted,
+}
+
+impl Scope {
+    /// True if the backup is meant to have the whole machine.
+    pub fn is_whole(&self) -> bool {
+        self.sources.iter().any(|source| source == Path::new("/"))
+    }
+
+    /// The fate of each local file system, by its mount point.
+    pub fn fates<'s>(&self, storage: &'s Storage) -> BTreeMap<&'s str, Fate> {
+        let mut fates = BTreeMap::new();
+        for entry in
+            storage.fstab.iter().filter(|entry| entry.device.is_some() && entry.target.starts_with('/'))
+        {
+            let has = |names: &[&str]| entry.options.iter().any(|option| names.contains(&option.as_str()));
+            let fate = match self.fate(&entry.target) {
+                fate if has(&["x-systemd.automount"]) => fate,
+                _ if has(&["noauto", "bind", "rbind"]) || entry.fs_type == "swap" => continue,
+                Fate::Excluded => Fate::Excluded,
+                _ => Fate::Unmounted,
+            };
+            fates.insert(entry.target.as_str(), fate);
+        }
+        for mount in &storage.mounts {
+            // A bind mount, or a subvolume, may show what is saved under another name.
+            let has_it = |other: &Mount| {
+                other.device == mount.device
+                    && Path::new(&mount.fs_root).starts_with(&other.fs_root)
+                    && self.fate(&other.target) == Fate::Saved
+            };
+            let own = self.fate(&mount.target);
+            if mount.device.is_none() || IMAGES.contains(&mount.fs_type.as_str()) {
+                fates.remove(mount.target.as_str());
+            } else {
+                fates
+                    .insert(&mount.target, if storage.mounts.iter().any(has_it) { Fate::Saved } else { own });
+            }
+        }
+        // The captured mounts leave out those of the kernel and of containers.
+        fates.retain(|point, fate| *fate != Fate::Unmounted || Mount::is_recorded_at(point));
+        fates
+    }
+
+    /// That of a file system which is mounted at `point`.
+    fn fate(&self, point: &str) -> Fate {
+        let point = Path::new(point);
+        let source = self.sources.iter().filter(|source| point.starts_with(source)).max();
+        if source.is_some_and(|source| source == point) {
+            Fate::Saved
+        } else if self.rules.name(point, source.map_or(Path::new("/"), PathBuf::as_path)) {
+            Fate::Excluded
+        } else if source.is_some() && !self.rules.stay_on_one() {
+            Fate::Saved
+        } else {
+            Fate::Passed
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Fate::{Excluded, Passed, Saved, Unmounted};
+    use super::*;
+    use crate::filter::{Filter, FilterOptions};
+    use crate::system::model::storage::mounts::FstabEntry;
+
+    /// The fates of /, /data, /home, /srv, /srv/deep and /var/www.
+    fn fates(sources: &[&str], exclude: &[&str], one_file_system: bool) -> Vec<Fate> {
+        let mount = |(target, device, fs_root, fs_type): (&str, &str, &str, &str)| Mount {
+            target: target.into(),
+            device: Some(device.to_owned()).filter(|device| !device.is_empty()),
+            fs_root: fs_root.into(),
+            fs_type: fs_type.into(),
+            ..Mount::default()
+        };
+        let mounts = [
+            ("/", "a", "/@", "btrfs"),
+            ("/home", "a", "/@home", "btrfs"),
+            ("/srv", "b", "/", "ext4"),
+            ("/srv/deep", "c", "/", "xfs"),
+            ("/var/www", "b", "/www", "ext4"),
+            ("/media/cd", "d", "/", "iso9660"),
+            ("/net", "", "/", "nfs4"),
+        ];
+        let entry = |(target, option): (&str, &str)| FstabEntry {
+            target: target.into(),
+            device: Some("e".into()),
+            options: vec![option.into()],
+            ..FstabEntry::default()
+        };
+        let fstab = [("/data", "defaults"), ("/spare", "noauto"), ("none", "sw"), ("/srv", "defaults")];
+        let storage = Storage {
+            mounts: mounts.map(mount).into(),
+            fstab: fstab.map(entry).into(),
+            ..Storage::default()
+        };
+        let exclude = exclude.iter().map(|pattern| (*pattern).to_owned()).collect();
+        let filter =
+            Filter::new(FilterOptions { exclude, one_file_system, ..FilterOptions::default() }).unwrap();
+        let sources = sources.iter().map(PathBuf::from).collect();
+        Scope { sources, rules: filter.kept().unwrap_or_default() }.fates(&storage).into_values().collect()
+    }
+
+    #[test]
+    fn each_local_file_system_is_saved_excluded_by_name_or_missing() {
+        assert_eq!(fates(&["/"], &[], false), [Saved, Unmounted, Saved, Saved, Saved, Saved]);
+        assert_eq!(fates(&["/"], &[], true), [Saved, Unmounted, Passed, Passed, Passed, Passed]);
+        assert_eq!(fates(&["/", "/srv"], &["/data"], true), [Saved, Excluded, Passed, Saved, Passed, Saved]);
+        let named = fates(&["/", "/srv/deep", "/home/anna"], &["/srv/*", "www"], true);
+        assert_eq!(named, [Saved, Unmounted, Passed, Excluded, Saved, Excluded]);
+    }
+}
