@@ -2021,7 +2021,7 @@ _lifeboat() {
             return 0
             ;;
         lifeboat__subcmd__drill)
-            opts="-r -i -q -v -h --fleet --random --sample --dir --rto --rpo --without-replica --without-cache --tool-less --trusted --by --approved-by --owner --repo --config --identity --passphrase-file --passphrase-command --passphrase-fd --cache-dir --state-dir --memory-limit --limit-upload --limit-download --connections --as-of --json --quiet --verbose --no-progress --color --help list show report verify"
+            opts="-r -i -q -v -h --fleet --random --sample --dir --rto --rpo --without-replica --without-cache --tool-less --boot --check --boot-timeout --memory --secret --trusted --by --approved-by --owner --repo --config --identity --passphrase-file --passphrase-command --passphrase-fd --cache-dir --state-dir --memory-limit --limit-upload --limit-download --connections --as-of --json --quiet --verbose --no-progress --color --help list show report verify"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2044,6 +2044,22 @@ _lifeboat() {
                     return 0
                     ;;
                 --without-replica)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --check)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --boot-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --memory)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --secret)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -8641,7 +8657,7 @@ _lifeboat() {
             return 0
             ;;
         lifeboat__subcmd__rescue)
-            opts="-t -n -r -i -q -v -h --target --before --dry-run --confirm --restart --trusted --repo --config --identity --passphrase-file --passphrase-command --passphrase-fd --cache-dir --state-dir --memory-limit --limit-upload --limit-download --connections --as-of --json --quiet --verbose --no-progress --color --help"
+            opts="-t -n -r -i -q -v -h --target --to-disk --size --wipe --secret --before --dry-run --confirm --restart --trusted --repo --config --identity --passphrase-file --passphrase-command --passphrase-fd --cache-dir --state-dir --memory-limit --limit-upload --limit-download --connections --as-of --json --quiet --verbose --no-progress --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -8652,6 +8668,18 @@ _lifeboat() {
                     return 0
                     ;;
                 -t)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --to-disk)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --size)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --secret)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -11047,7 +11075,7 @@ _lifeboat() {
             return 0
             ;;
         lifeboat__subcmd__setup)
-            opts="-y -r -i -q -v -h --join --tell --mail-server --schedule --kit --dump-databases --no-kit --shares --key-inside --new-passphrase --new-passphrase-file --new-passphrase-command --yes --repo --config --identity --passphrase-file --passphrase-command --passphrase-fd --cache-dir --state-dir --memory-limit --limit-upload --limit-download --connections --as-of --json --quiet --verbose --no-progress --color --help"
+            opts="-y -r -i -q -v -h --whole-machine --join --tell --mail-server --schedule --kit --dump-databases --no-kit --shares --key-inside --new-passphrase --new-passphrase-file --new-passphrase-command --yes --repo --config --identity --passphrase-file --passphrase-command --passphrase-fd --cache-dir --state-dir --memory-limit --limit-upload --limit-download --connections --as-of --json --quiet --verbose --no-progress --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

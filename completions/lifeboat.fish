@@ -121,6 +121,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l as-of -d 'Sh
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l whole-machine -d 'Back up the whole machine: every local file system, its state and its databases'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l dump-databases -d 'Dump the database servers that are running, without asking about each'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l no-kit -d 'Do not make a kit'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l key-inside -d 'Put a new key into the archive: whoever has the archive can read every backup'
@@ -1446,8 +1447,11 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s v -l verbo
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s t -l target -d 'Restore below this directory, with a separate one for each of several hosts; `/` is this system' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l to-disk -d 'Rebuild the machine on this disk: SERIAL, wwn:WWN, /dev/NODE or image:FILE; once for each of its disks' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l size -d 'The size of each image (default: that of the old disk)' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l secret -d 'Read the passphrase of a LUKS container from a file, as in luks-root=FILE; repeatable' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l before -d 'Take the newest snapshots until this time, such as the last hour before an attack' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l confirm -d 'Confirm in advance that this machine may be changed, by its name' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l confirm -d 'Confirm in advance that this machine may be changed, or a disk overwritten, by its name; repeatable' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
@@ -1464,6 +1468,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l as-of -d 'S
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l wipe -d 'Overwrite disks and images that are not empty'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s n -l dry-run -d 'Show the plan, and restore nothing'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l restart -d 'Start over instead of continuing an interrupted rescue'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l trusted -d 'Trust snapshots whose key has been removed from the repository'
@@ -2285,6 +2290,10 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l rto -d 'The recovery time objective, such as 4h (default: that of the configuration)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l rpo -d 'How old the data may be, such as 24h (default: the `rpo` that the job\'s host has stated)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l without-replica -d 'Simulate the loss of this replica; repeatable' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l check -d 'A command that must succeed in the started machine, besides the job\'s `boot_checks`; repeatable' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l boot-timeout -d 'How long the machine may take to come up (default: 10m with KVM, 30m without)' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l memory -d 'The machine\'s memory (default: the original\'s, up to half of what is free here)' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l secret -d 'Read the passphrase of a LUKS container whose header was saved from a file, as in luks-root=FILE; repeatable' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l by -d 'Who runs the drill (default: the current user)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l approved-by -d 'Who approved it' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l owner -d 'Who is responsible for the findings (default: who runs the drill)' -r
@@ -2308,6 +2317,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l random -d 'Restore a snapshot chosen at random instead of the newest'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l without-cache -d 'Simulate a new machine, without local index and state'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l tool-less -d 'Restore with Python, age and zstd alone, as if there were no Lifeboat'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l boot -d 'Rebuild each host into an image, and start it in QEMU without a network; saved disks start too'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l trusted -d 'Trust snapshots whose key has been removed from the repository'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -s q -l quiet -d 'Print only warnings and errors'

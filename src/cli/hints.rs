@@ -18,6 +18,7 @@ use crate::maintain::lock;
 use crate::notify::error::NotifyError;
 use crate::plan::error::PlanError;
 use crate::plan::load::LoadError;
+use crate::plan::packages::install_command;
 use crate::remake::error::RemakeError;
 use crate::remake::import::error::ImportError;
 use crate::repo::config::ConfigError;
@@ -309,6 +310,10 @@ impl From<&RescueError> for Failure {
     fn from(error: &RescueError) -> Self {
         match error {
             RescueError::Plan(error) => error.into(),
+            RescueError::Uninstalled { programs } => {
+                let command = install_command(programs).unwrap_or_else(|| "install them".into());
+                Failure::of(error.kind(), error).hint(format!("nothing was changed; first: {command}"))
+            }
             RescueError::Browse(error) => error.into(),
             error => Failure::of(error.kind(), error),
         }

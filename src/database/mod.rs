@@ -20,6 +20,7 @@ pub mod mysql;
 pub mod postgres;
 pub mod rdb;
 pub mod redis;
+pub mod resident;
 pub mod restore;
 pub mod running;
 pub mod spec;

@@ -29,6 +29,7 @@ use crate::database::manifest::{Database, Manifest};
 use crate::database::postgres::records::Caveats;
 use crate::database::postgres::roles::Globals;
 use crate::database::postgres::session::Session;
+use crate::database::resident::{CLUSTER_FACTS, TABLESPACES};
 use crate::database::spec::{Server, file_name};
 use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
 use crate::repo::wal::name::Lsn;
@@ -52,6 +53,10 @@ struct Cluster {
     encoding: String,
     /// The data directory; `None` if the user may not read that setting.
     directory: Option<String>,
+    /// The values of `resident::CLUSTER_FACTS`.
+    facts: Vec<Option<String>>,
+    /// The directories of tablespaces, one on each line.
+    spaces: Option<String>,
     databases: Vec<Found>,
 }
 
@@ -91,6 +96,12 @@ impl Source {
              'system', (SELECT system_identifier::text FROM pg_control_system()), \
              'encoding', getdatabaseencoding(), 'directory', \
              (SELECT setting FROM pg_settings WHERE name = 'data_directory'), \
+             'facts', (SELECT json_build_array((SELECT rolname FROM pg_roles WHERE oid = 10), \
+             pg_encoding_to_char(encoding), datcollate, datctype, current_setting('data_checksums')) \
+             FROM pg_database ORDER BY datname <> 'template0' LIMIT 1), \
+             'spaces', (SELECT string_agg(place || '/PG_' || current_setting('server_version_num')::int / 10000 \
+             || '_' || catalog_version_no, chr(10)) FROM pg_tablespace, pg_tablespace_location(oid) AS place, \
+             pg_control_system() WHERE place LIKE '/%'), \
              'databases', (SELECT json_agg(json_build_object('name', datname, 'is_template', datistemplate, \
              'is_open', datallowconn AND datconnlimit <> -2) ORDER BY datname) FROM pg_database))::text",
         );
@@ -280,6 +291,8 @@ impl Source {
         into.version = Some(cluster.version);
         into.details.insert("system_identifier".into(), cluster.system);
         into.details.extend(cluster.directory.map(|path| ("data_directory".to_owned(), path)));
+        let facts = CLUSTER_FACTS.into_iter().zip(cluster.facts).chain([(TABLESPACES, cluster.spaces)]);
+        into.details.extend(facts.filter_map(|(name, value)| Some((name.to_owned(), value?))));
         let groups = self.groups(cluster.databases, sink)?;
         if self.spec.globals {
             self.globals(&cluster.encoding, sink)?;

@@ -70,6 +70,8 @@ pub struct Target {
     pub snapshot: String,
     /// True if the server was started for this run, so that the addresses in the attachment do not apply.
     pub is_ours: bool,
+    /// True if such a server is kept afterwards, so that it needs all that the original had.
+    pub is_lasting: bool,
     pub cluster: ClusterRequest,
     /// The container in which the programs run.
     pub container: Option<Inside>,
@@ -189,6 +191,10 @@ impl Target {
         let own = || (has_client && !is_elsewhere).then(|| Inside::recorded(attachment))?;
         let inside = self.container.clone().or_else(own)?;
         Some(Inside { account: self.run_as.clone().or(inside.account), ..inside })
+    }
+
+    fn is_rehearsal(&self) -> bool {
+        self.is_ours && !self.is_lasting
     }
 
     fn placed(&self, mut action: Action) -> Action {

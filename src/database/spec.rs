@@ -104,6 +104,7 @@ impl DatabaseSpec {
             ("credentials_file", server.credentials_file.as_ref().map(text)),
             ("bin_dir", server.bin_dir.as_ref().map(text)),
             ("run_as", server.run_as.as_ref().map(|(name, _)| name.clone())),
+            ("only", (!self.databases.is_empty()).then(|| self.databases.join(", "))),
         ];
         if self.engine == Engine::Sqlite {
             attachment.details.insert("path".into(), text(&self.path));

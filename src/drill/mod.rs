@@ -6,11 +6,13 @@
 //! a format that public tools can verify and `report` renders as text. `scratch` cleans up, even after a run
 //! that was killed.
 
+pub mod boot;
 pub mod controls;
 pub mod due;
 pub mod error;
 pub mod evidence;
 pub mod prepare;
+mod project;
 pub mod record;
 pub mod rehearse;
 pub mod report;

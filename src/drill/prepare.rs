@@ -4,6 +4,7 @@ use std::slice;
 
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::drill::error::DrillError;
+use crate::drill::project;
 use crate::plan::artefact::Plan;
 use crate::plan::build;
 use crate::plan::error::PlanError;
@@ -12,12 +13,14 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::KIND_DATABASE;
 use crate::repo::validity::visible;
 use crate::repo::wal::base::has_window;
+use crate::rescue;
 use crate::rescue::context::{Context, root_of};
 use crate::rescue::error::RescueError;
 use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Tested, Verdict};
 use crate::rescue::whole::{Components, note_incomplete, of_nothing};
 use crate::restore::options::Sample;
 use crate::sys::process;
+use crate::system::container::record::KIND as KIND_PROJECT;
 
 /// Minimum files in a sample, so that sampling a small snapshot is still meaningful.
 const SAMPLE_MIN_FILES: u64 = 100;
@@ -51,7 +54,9 @@ pub fn of_snapshot(
 ) -> Result<Prepared, DrillError> {
     let mut rehearsal = of_nothing(snapshot);
     note_gaps(snapshot, &mut rehearsal);
-    for one in snapshot.attachments.iter().filter(|one| one.kind != KIND_DATABASE) {
+    for one in
+        snapshot.attachments.iter().filter(|one| ![KIND_DATABASE, KIND_PROJECT].contains(&one.kind.as_str()))
+    {
         let what = format!("{} {}: it is kept for a rebuild, and was not applied", one.kind, one.name);
         rehearsal.not_compared.push(what);
     }
@@ -66,6 +71,11 @@ pub fn of_snapshot(
         } else {
             rehearsal.leave_out(&dump.name, "loading it here needs root", Problem::Other);
         }
+    }
+    if sample.is_none()
+        && let Some(record) = rescue::project::read(context, snapshot, &mut rehearsal)?
+    {
+        project::add(&mut file, &record, snapshot, &mut rehearsal);
     }
     let plan = match context.plan_possible(file, slice::from_mut(&mut rehearsal)) {
         Ok(plan) => plan,

@@ -13,6 +13,8 @@ use crate::text::format::{self, count, counted};
 use crate::text::html::escape;
 use crate::text::report::{Body, Report};
 
+const CONSOLE_LINES: usize = 15;
+
 fn date(time: Timestamp) -> String {
     format::utc(time).chars().take(10).collect()
 }
@@ -50,8 +52,14 @@ pub fn summary(drill: &Drill) -> String {
     };
     let points: String =
         all.iter().flat_map(|one| &one.points_in_time).map(|what| format!(" Database {what}.")).collect();
+    let started = |one: &Rehearsal| {
+        let boot = one.boot.as_ref()?;
+        let state = if boot.sign.is_some() { "was up" } else { "was NOT up" };
+        Some(format!(" The machine of {} {state} after {}.", one.name, format::seconds(boot.seconds)))
+    };
+    let started: String = all.iter().filter_map(started).collect();
     format!(
-        "{back}.{kept}{points} Compared: {}, {}, {}{rows}. The oldest data is {} old. Not compared: {}.",
+        "{back}.{kept}{points}{started} Compared: {}, {}, {}{rows}. The oldest data is {} old. Not compared: {}.",
         counted(sum(|one| one.compared.files), "file", "files"),
         format::size(sum(|one| one.compared.bytes)),
         counted(sum(|one| one.compared.databases), "database dump", "database dumps"),
@@ -110,6 +118,7 @@ pub fn report(drill: &Drill, signature: &str) -> Report {
     let rows = drill.rehearsals.iter().map(times).collect();
     report.add("Times", Body::Records { titles, rows });
     findings(drill, &mut report);
+    drill.rehearsals.iter().for_each(|one| boot(one, &mut report));
     let lines = drill
         .rehearsals
         .iter()
@@ -123,6 +132,41 @@ pub fn report(drill: &Drill, signature: &str) -> Report {
     report.add("Clean-up", Body::Lines(gone));
     controls(drill, &mut report);
     report
+}
+
+/// How the machine of `one` has started, if it was.
+fn boot(one: &Rehearsal, report: &mut Report) {
+    let Some(boot) = &one.boot else { return };
+    let list = |units: &[String]| if units.is_empty() { "none".to_owned() } else { units.join(", ") };
+    let (took, speed) = (format::seconds(boot.seconds), if boot.has_kvm { "with KVM" } else { "emulated" });
+    let result = boot
+        .sign
+        .as_ref()
+        .map_or_else(|| format!("NOT up after {took}"), |sign| format!("up after {took}: {sign}"));
+    let mut pairs =
+        vec![("result", result), ("machine", format!("QEMU {speed}, {}, no network", boot.firmware))];
+    if one.checks.iter().any(|check| check == "units") {
+        pairs.extend([
+            ("failed units", list(&boot.failed_units)),
+            ("on the original", list(&boot.failed_before)),
+        ]);
+    }
+    let checks = one
+        .judged()
+        .filter_map(|(name, verdict)| Some((verdict.word(), name.strip_prefix("check ")?.to_owned())));
+    let pairs = pairs.into_iter().chain(checks).map(|(name, value)| (name.to_owned(), value));
+    report.add(format!("The start of {}", one.name), Body::Pairs(pairs.collect()));
+    if let Some(png) = &boot.screen {
+        let html = format!(
+            "<img alt=\"The screen\" style=\"max-width:100%\" src=\"data:image/png;base64,{}\">",
+            escape(png)
+        );
+        let text =
+            "The report as HTML shows the screen. The record has the whole console, which ends:".into();
+        report.more(Body::Drawing { html, text });
+    }
+    let lines: Vec<String> = boot.console.lines().map(str::to_owned).collect();
+    report.more(Body::Lines(lines[lines.len().saturating_sub(CONSOLE_LINES)..].into()));
 }
 
 fn tone(verdict: Verdict) -> Tone {
@@ -139,6 +183,7 @@ fn at_a_glance(drill: &Drill, report: &mut Report) {
     let headline = match drill.result {
         Verdict::Passed if all.iter().any(|one| one.is_sample) => "A sample of the backups was restored",
         Verdict::Passed if drill.is_rescue => "The data is back",
+        Verdict::Passed if all.iter().any(|one| one.boot.is_some()) => "The backups boot",
         Verdict::Passed => "The backups can be restored",
         Verdict::ObjectiveMissed => "Restored, but an objective was missed",
         Verdict::Partial

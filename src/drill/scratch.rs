@@ -10,11 +10,15 @@ use crate::drill::error::DrillError;
 use crate::drill::saved;
 use crate::plan::artefact::Target;
 use crate::plan::file::model::TargetKind;
+use crate::plan::look::PATH;
 use crate::plan::sandbox::{self, Removal};
+use crate::sys::command::{Input, Invocation};
+use crate::sys::disk::{Disk, disks};
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
 use crate::sys::lock::{Lock, LockError};
 
+const DETACH: &str = include_str!("detach.sh");
 /// Maximum size of the file that lists scratch directories.
 const NOTE_MAX_BYTES: u64 = 1 << 20;
 
@@ -70,7 +74,18 @@ impl Scratch {
     }
 }
 
+/// Makes room for the next rehearsal. What stays is reported when the whole directory is removed.
+pub fn release(dir: &Path) {
+    remove(dir, true);
+}
+
 fn remove(dir: &Path, ended: bool) -> Removal {
+    let is_below = |disk: &Disk| disk.backing_file.as_ref().is_some_and(|file| file.starts_with(dir));
+    if disks().is_ok_and(|all| all.iter().any(is_below)) {
+        let words = ["-c".as_ref(), DETACH.as_ref(), "sh".as_ref(), dir.as_os_str()];
+        // Mounts that stay are found below.
+        let _ = Invocation::new("sh", words).variable("PATH", PATH).run(Input::Nothing, None);
+    }
     let target = Target {
         kind: TargetKind::Sandbox,
         root: dir.display().to_string(),

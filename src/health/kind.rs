@@ -70,7 +70,7 @@ impl Kind {
             "backup" => Kind::BackupFailed,
             "check" => Kind::CheckFailed,
             "prune" => Kind::PruneFailed,
-            "drill" => Kind::DrillFailed,
+            "drill" | "boot" => Kind::DrillFailed,
             "lock-audit" | "lock-extend" => Kind::Locks,
             _ => Kind::Other,
         }

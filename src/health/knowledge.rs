@@ -98,6 +98,10 @@ impl Knowledge {
             growth_bytes: growth(&days),
             last_drill: drill.and_then(|record| record.last.clone()),
             drilled: drill.and_then(|record| record.ok),
+            booted: [&facts.name, &facts.host]
+                .into_iter()
+                .filter_map(|name| self.record("boot", name)?.ok)
+                .max(),
             recovery_seconds: drill_done.and_then(|done| done.figures.recovery_seconds),
             goals: Vec::new(),
             days,
@@ -142,6 +146,7 @@ impl Knowledge {
             figures: Figures { source_bytes: series.map(|series| series.source_bytes), ..figures },
             last_drill: drill.and_then(|record| record.last.clone()),
             drilled: drill.and_then(|record| record.ok),
+            booted: self.record("boot", &title(&entry.host, &entry.job)).and_then(|record| record.ok),
             recovery_seconds: drill.and_then(|record| record.done.as_ref()?.figures.recovery_seconds),
             drill_days: drill.map(|record| record.days.clone()).unwrap_or_default(),
             ..JobHealth::default()

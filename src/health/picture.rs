@@ -67,6 +67,9 @@ pub struct JobHealth {
     pub last_drill: Option<Attempt>,
     /// When the last successful drill began.
     pub drilled: Option<Timestamp>,
+    /// When the last drill began in which the machine came up from its backup.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub booted: Option<Timestamp>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery_seconds: Option<f64>,
     pub goals: Vec<Goal>,

@@ -104,6 +104,15 @@ impl Health {
                 format!("lifeboat drill --repo {name}")
             }
             "drill" => format!("lifeboat drill {name}"),
+            // Until a drill of files alone passes, the failure is that of the drill.
+            "boot"
+                if self
+                    .jobs
+                    .iter()
+                    .any(|job| job.title() == record.name && job.drilled > Some(last.ended)) =>
+            {
+                format!("lifeboat drill --boot {name}")
+            }
             "check" | "prune" => {
                 // A later check, such as the one that ends a repair, knows better what is left to do.
                 let check = self.repository(&record.name).and_then(|one| one.last_check.as_ref());

@@ -155,6 +155,8 @@ pub fn cells_of(job: &JobHealth, health: &Health) -> [String; 6] {
         Some(took) => format!("{}, in {}", since(job.drilled), span(took as i64)),
         None => since(job.drilled),
     };
+    let drilled =
+        if job.booted.is_some() { format!("{drilled}; booted {}", since(job.booted)) } else { drilled };
     [
         backup,
         job.figures.source_bytes.map(format::size).unwrap_or_default(),

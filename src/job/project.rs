@@ -7,17 +7,18 @@ use crate::job::error::JobError;
 use crate::job::spec::ProjectSpec;
 use crate::restore::options::literal_pattern;
 use crate::system::container::compose::Project;
+use crate::system::container::record::ProjectContributor;
 
-pub(super) fn add(spec: &ProjectSpec, options: &mut BackupOptions) -> Result<(), JobError> {
+/// Returns what records the project in the snapshot.
+pub(super) fn add(spec: &ProjectSpec, options: &mut BackupOptions) -> Result<ProjectContributor, JobError> {
     let project = Project::find(&spec.name).map_err(JobError::Project)?;
-    let dumped: Vec<_> =
-        spec.dumped.iter().filter_map(|(container, family)| project.data_of(container, *family)).collect();
+    let (mut added, contributor) = project.survey(&spec.dumped).map_err(JobError::Project)?;
+    let dumped: Vec<&PathBuf> = contributor.record.dumped.iter().map(|(_, data)| &data.path).collect();
     let mut paths = if let Source::Paths(paths) = &options.source { paths.clone() } else { Vec::new() };
-    let mut added = project.paths();
-    added.retain(|path| !dumped.contains(path) && !paths.contains(path));
+    added.retain(|path| !dumped.contains(&path) && !paths.contains(path));
     paths.extend(added);
     let is_below = |data: &&PathBuf| paths.iter().any(|path| data.starts_with(path));
-    options.filter.exclude.extend(dumped.iter().filter(is_below).map(literal_pattern));
+    options.filter.exclude.extend(dumped.into_iter().filter(is_below).map(literal_pattern));
     options.source = if paths.is_empty() { Source::Attachments } else { Source::Paths(paths) };
-    Ok(())
+    Ok(contributor)
 }

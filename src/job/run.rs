@@ -70,7 +70,7 @@ pub fn back_up<C: Caller>(caller: &C) -> Result<Done, C::Failure> {
 pub fn complete<C: Caller>(caller: &C) -> Result<Work, C::Failure> {
     let mut work = caller.work()?;
     if let Some(spec) = &work.project {
-        project::add(spec, &mut work.options)?;
+        work.project_record = Some(project::add(spec, &mut work.options)?);
     }
     work.dumps = caller.dumps()?;
     Ok(work)
@@ -80,11 +80,18 @@ pub fn complete<C: Caller>(caller: &C) -> Result<Work, C::Failure> {
 pub fn resolve(work: &Work, caller: &impl Caller) -> Result<Resolved, BackupError> {
     let interrupt = caller.interrupt();
     let mut attached: Vec<_> = work.dumps.iter().map(|dump| dump.contributor(interrupt)).collect();
+    attached.extend(work.project_record.clone().map(|record| Box::new(record) as _));
     let prepared = prepare(&work.options)?;
     if let Some(options) = &work.system {
-        let scope = Scope { sources: prepared.source_paths(), rules: prepared.rules() };
-        let stores = work.options.filter.own.clone();
-        attached.push(Box::new(SystemContributor::new(options.clone(), scope, stores, interrupt.clone())));
+        let scope = Scope { sources: prepared.source_paths(), rules: prepared.rules(), spared: Vec::new() };
+        let (stores, wishes) = (work.options.filter.own.clone(), work.boot.clone());
+        attached.push(Box::new(SystemContributor::new(
+            options.clone(),
+            scope,
+            stores,
+            wishes,
+            interrupt.clone(),
+        )));
     }
     let mut resolved = prepared.attach(attached)?;
     if let Some(before) = caller.earlier() {

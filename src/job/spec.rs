@@ -9,6 +9,8 @@ use crate::repo::open::{LocalPaths, Repository};
 use crate::repo::snapshot::engine::Engine;
 use crate::repo::tree::live_servers::Family;
 use crate::system::capture;
+use crate::system::capture::contribute::BootWishes;
+use crate::system::container::record::ProjectContributor;
 use crate::system::freeze::FreezeSpec;
 use crate::system::volume::Method;
 
@@ -33,9 +35,12 @@ pub struct Hooks {
 pub struct Work {
     pub options: BackupOptions,
     pub project: Option<ProjectSpec>,
+    /// What was found of that project, once its paths are among the sources.
+    pub project_record: Option<ProjectContributor>,
     pub dumps: Vec<Dump>,
     /// How the system's state is captured, if it is.
     pub system: Option<capture::Options>,
+    pub boot: BootWishes,
     pub freeze: Option<FreezeSpec>,
     /// How a snapshot of the file system is made, from which the files are then read.
     pub volumes: Option<Method>,

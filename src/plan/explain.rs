@@ -268,6 +268,9 @@ fn action_lines(action: &Action, snapshot: &str) -> Vec<String> {
             lines.push(format!("write {} bytes to {root}{path}, mode {mode:o}", contents.len()));
         }
         Operation::RewriteFile { root, path, .. } => lines.push(format!("change {root}{path}")),
+        Operation::Inspect(inspection) => {
+            lines.push(format!("look for what the boot needs on {}", inspection.nodes.join(", ")));
+        }
         Operation::RestoreFiles { target, .. } => lines.push(format!("restore / to {target}")),
     }
     if let Some(Fallback { without, commands }) = &action.fallback {

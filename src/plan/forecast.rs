@@ -36,6 +36,9 @@ pub struct Forecast {
     /// Missing entries lost to damage, each with its snapshot; only known right after building the plan.
     #[serde(skip)]
     pub lost: Vec<Lost>,
+    /// Programs that a step needs, and that are not installed; only known right after building the plan.
+    #[serde(skip)]
+    pub uninstalled: Vec<String>,
     /// Databases in use whose files would be replaced, each with the snapshot; known only after building.
     #[serde(skip)]
     pub in_use: Vec<(SnapshotId, InUse)>,

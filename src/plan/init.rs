@@ -7,10 +7,9 @@ use crate::plan::file::model::{Component, DiskFile, DiskName, PlanFile, TargetKi
 use crate::plan::file::render::{Layout, Table, quoted, render};
 use crate::repo::snapshot::Snapshot;
 use crate::sys::exact_path::ExactPath;
-use crate::system::action::DiskIdentity;
 use crate::system::model::SystemState;
 use crate::system::model::storage::DeviceKind;
-use crate::system::rebuild::bare_metal::NEVER_RESTORED;
+use crate::system::rebuild::bare_metal::{NEVER_RESTORED, identity_of};
 
 /// Files that belong to the running machine or its packages, and must not be overwritten.
 pub const CONVERGE_KEEPS: &[&str] = &[
@@ -176,8 +175,7 @@ fn disks(state: &SystemState, draft: &mut Draft) {
     );
     for device in &state.storage.devices {
         let DeviceKind::Disk(disk) = &device.kind else { continue };
-        let (wwn, serial, node) = (disk.wwn.clone(), disk.serial.clone(), &device.name);
-        let name = DiskName::Device(DiskIdentity { wwn, serial, model: None, path: Some(node.clone()) });
+        let (name, node) = (DiskName::Device(identity_of(device, disk)), &device.name);
         if !is_own(state, &device.key) {
             let why = "was attached too, but fstab names nothing on it: it is left out";
             draft.below(&Table::Target, &format!("{} ({node}) {why}", name.written()));
@@ -192,7 +190,7 @@ fn disks(state: &SystemState, draft: &mut Draft) {
 }
 
 /// Whether the disk belongs to the machine: it is in fstab, or mounted at a permanent location.
-fn is_own(state: &SystemState, disk: &str) -> bool {
+pub fn is_own(state: &SystemState, disk: &str) -> bool {
     let storage = &state.storage;
     let passing = ["/run/", "/mnt", "/media"];
     let lasting = |target: &str| !passing.iter().any(|place| target.starts_with(place));
@@ -212,7 +210,11 @@ fn files(context: &Context<'_>, draft: &mut Draft) {
         TargetKind::RunningSystem if !context.snapshot.attachments.is_empty() => (None, &["/.lifeboat"][..]),
         _ => (None, &[][..]),
     };
-    let mut torn = if kept.is_empty() { Vec::new() } else { databases::torn(context.snapshot) };
+    let mut torn = match context.kind {
+        TargetKind::BareMetal => databases::torn_in_rebuild(context.snapshot),
+        _ if kept.is_empty() => Vec::new(),
+        _ => databases::torn(context.snapshot),
+    };
     torn.extend(torn_files(context.snapshot));
     let mut files = Component {
         paths: paths.into_iter().map(ExactPath).collect(),

@@ -301,7 +301,10 @@ impl Inherited {
 
 impl Surroundings for Inherited {
     fn prepare(&self, command: &CommandLine) -> Result<Invocation, LoadError> {
-        let outside = command.outside();
+        let mut outside = command.outside();
+        if let Some((inside, outside)) = command.container.as_ref().zip(outside.as_mut()) {
+            outside.argv.splice(..0, inside.before_load());
+        }
         let command = outside.as_ref().unwrap_or(command);
         let mut words = command.argv.iter();
         let program = words.next().ok_or_else(|| LoadError::usage("a command without a program".into()))?;

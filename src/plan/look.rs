@@ -13,7 +13,7 @@ use crate::plan::probe::Probe;
 use crate::repo::snapshot::engine::Engine;
 use crate::sys::error::SysError;
 use crate::sys::space::free;
-use crate::system::action::{Check, CommandLine, Operation};
+use crate::system::action::{Check, CommandLine, Operation, Place, TargetDisk};
 
 /// The search path for programs, also used by the commands of the plan.
 pub const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -24,7 +24,7 @@ pub const LOADED_TIMES: u64 = 3;
 /// The fraction of an image's size that is sure to be available for files.
 const IMAGE_SHARE: f64 = 0.92;
 
-fn find_program(name: &str) -> Option<PathBuf> {
+pub fn find_program(name: &str) -> Option<PathBuf> {
     if name.contains('/') {
         return Some(PathBuf::from(name)).filter(|path| path.is_file());
     }
@@ -103,8 +103,12 @@ pub fn tools(steps: &[Step]) -> BTreeMap<String, Option<String>> {
                 }
             }
             Work::Action(action) => {
-                if let Operation::Run { commands } = &action.operation {
-                    commands.iter().for_each(&mut add);
+                match &action.operation {
+                    Operation::Run { commands } => commands.iter().for_each(&mut add),
+                    Operation::Attach(TargetDisk { place: Place::Image { .. }, .. }) => {
+                        add(&CommandLine::new(["losetup"]));
+                    }
+                    _ => {}
                 }
                 if let Some(Check::Succeeds(command) | Check::Prints { command, .. }) = &action.check {
                     add(command);
@@ -179,7 +183,16 @@ pub fn space(content: &Content) -> Result<Vec<Space>, PlanError> {
     if !content.target.disks.is_empty() {
         let (bytes, _) = sum();
         let room = content.target.disks.iter().map(|disk| disk.disk.size_bytes).sum();
-        return Ok(vec![judge("the target disks".into(), (bytes, 0), (room, None))]);
+        let mut all = vec![judge("the target disks".into(), (bytes, 0), (room, None))];
+        // An image grows as it is filled, and its file systems do not see that the disk below is full.
+        if let [Place::Image { path }, ..] =
+            Vec::from_iter(content.target.disks.iter().map(|one| &one.disk.place))[..]
+        {
+            let above = existing(Path::new(path));
+            let free = free(&above).map_err(PlanError::Look)?;
+            all.push(judge(above.display().to_string(), (bytes, 1), (free.bytes, free.inodes)));
+        }
+        return Ok(all);
     }
     let mut by_device: BTreeMap<u64, Space> = BTreeMap::new();
     for (directory, (bytes, inodes)) in needs {

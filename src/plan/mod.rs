@@ -21,6 +21,7 @@ pub mod forecast;
 pub mod init;
 pub mod load;
 pub mod look;
+pub mod packages;
 pub mod predict;
 pub mod probe;
 pub mod recovery;

@@ -61,6 +61,10 @@ impl Context<'_> {
             let Some(load) = file.component.remove(&name).filter(|one| one.kind == "databases") else {
                 return Err(PlanError::Component { component: name, why });
             };
+            // No service is started without its database.
+            while let Some(orphan) = orphan(&file) {
+                file.component.remove(&orphan);
+            }
             let is_its = |tested: &Tested| load.snapshot == Some(tested.id.to_string());
             if let Some(job) = jobs.iter_mut().find(|job| job.snapshots.iter().any(is_its)) {
                 load.only.iter().for_each(|dump| job.leave_out(dump, &why, Problem::Other));
@@ -68,6 +72,12 @@ impl Context<'_> {
         }
         Ok(None)
     }
+}
+
+/// A component that needs one which `file` does not have.
+fn orphan(file: &PlanFile) -> Option<String> {
+    let is_orphan = |needs: &[String]| needs.iter().any(|need| !file.component.contains_key(need));
+    file.component.iter().find(|(_, one)| is_orphan(&one.needs)).map(|(name, _)| name.clone())
 }
 
 /// `root` as the target of a plan, whose commands take it as text.

@@ -20,6 +20,11 @@ pub enum RescueError {
     Encode(#[source] serde_json::Error),
     #[error("cannot restore into {}: {why}", escape::path(path))]
     Target { path: PathBuf, why: &'static str },
+    /// The backups or this machine do not allow the rebuild that was asked for.
+    #[error("{0}")]
+    Unfit(String),
+    #[error("this machine lacks {}", programs.join(", "))]
+    Uninstalled { programs: Vec<String> },
 }
 
 impl RescueError {
@@ -28,8 +33,8 @@ impl RescueError {
             RescueError::Sys(error) => error.kind(),
             RescueError::Plan(error) => error.kind(),
             RescueError::Browse(error) => error.kind(),
-            RescueError::Encode(_) => ErrorKind::Failed,
-            RescueError::Target { .. } => ErrorKind::Usage,
+            RescueError::Encode(_) | RescueError::Uninstalled { .. } => ErrorKind::Failed,
+            RescueError::Target { .. } | RescueError::Unfit(_) => ErrorKind::Usage,
         }
     }
 }

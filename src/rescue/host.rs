@@ -15,6 +15,7 @@ use crate::rescue::context::Context;
 use crate::rescue::error::RescueError;
 use crate::rescue::jobs::Job;
 use crate::rescue::judge::{NEVER_COMPARED, age};
+use crate::rescue::project::{self, Project};
 use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Subject, Verdict, check_of};
 use crate::rescue::state::{Loading, Rescue, Restored};
 use crate::rescue::whole::has_data;
@@ -167,7 +168,17 @@ impl HostInput<'_> {
         let (left, restored) = (&self.left, &self.restored);
         let input =
             file::Context { rescue, host, root, parts, spared, lost, left, restored, brings_accounts };
-        Ok(context.plan_possible(file::compose(&input)?, found)?)
+        let mut file = file::compose(&input)?;
+        // Where `/` is restored, the runtime's own directory comes back with all that it had.
+        let is_apart = |part: &Snapshot| part.source_paths().iter().all(|source| source != Path::new("/"));
+        for (suffix, part) in parts.iter().filter(|(_, part)| root == Path::new("/") && is_apart(part)) {
+            let Some(job) = found.iter_mut().find(|job| job.uses(part.id)) else { continue };
+            let record = project::read(context, part, job)?;
+            record
+                .and_then(|record| Project::here(record, job))
+                .inspect(|project| project.add(&mut file, part, suffix));
+        }
+        Ok(context.plan_possible(file, found)?)
     }
 }
 
@@ -191,7 +202,7 @@ fn begun(job: &Job<'_>, root: &Path, context: &Context<'_>) -> Result<Rehearsal,
 }
 
 /// The suffix for a snapshot's component names.
-fn suffix(number: usize, part: &Snapshot, is_newest: bool) -> String {
+pub(super) fn suffix(number: usize, part: &Snapshot, is_newest: bool) -> String {
     let is_plain =
         |name: &&String| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
     let job = part.job.as_ref().filter(is_plain).filter(|job| is_newest && !job.ends_with(".paths"));

@@ -20,6 +20,7 @@ use crate::rescue::servers::inside;
 use crate::rescue::whole::{has_data, name_of, note_incomplete, of_nothing};
 use crate::sys::error::show_path;
 use crate::sys::exact_path::bytes_of;
+use crate::system::container::record::KIND as KIND_PROJECT;
 use crate::text::{escape, format};
 
 /// A job to be restored.
@@ -186,7 +187,7 @@ impl<'a> Job<'a> {
             rehearsal.find(Verdict::Partial, FILES, what, format!("no snapshot has a complete copy: {why}"));
         }
         let attachments = self.parts.iter().flat_map(|part| &part.attachments);
-        for dump in attachments.filter(|one| one.kind == KIND_DATABASE) {
+        for dump in attachments.filter(|one| [KIND_DATABASE, KIND_PROJECT].contains(&one.kind.as_str())) {
             note_incomplete(dump, &mut rehearsal);
         }
         for (name, why) in &self.clashes {

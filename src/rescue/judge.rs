@@ -160,11 +160,15 @@ pub fn note(part: &Part<'_>, compared: Compared, rehearsal: &mut Rehearsal) {
     }
 }
 
-/// Checks everything in the rehearsal except the files, and records the times.
-pub fn judge(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
+pub fn take_times(record: &RunRecord, rehearsal: &mut Rehearsal) {
     rehearsal.machine_seconds = record.machine_seconds;
     rehearsal.waited_seconds = record.waited_seconds + record.warm_up_seconds;
     rehearsal.rto_seconds = rehearsal.machine_seconds + rehearsal.waited_seconds;
+}
+
+/// Checks everything in the rehearsal except the files, and records the times.
+pub fn judge(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
+    take_times(record, rehearsal);
     for (step, known) in plan.content.steps.iter().zip(&record.steps) {
         match &step.work {
             _ if !rehearsal.uses(step.snapshot) || step.dump().is_some() => {}
@@ -177,6 +181,10 @@ pub fn judge(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
             }
         }
     }
+    judge_dumps(plan, record, rehearsal);
+}
+
+pub fn judge_dumps(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
     for ((snapshot, dump), steps) in by_dump(plan, record) {
         if rehearsal.uses(snapshot) {
             rehearsal.check(&check_of(&dump));

@@ -13,6 +13,7 @@
 mod again;
 pub mod compare;
 pub mod context;
+pub mod disks;
 pub mod error;
 pub mod file;
 pub mod host;
@@ -20,6 +21,7 @@ pub mod jobs;
 pub mod judge;
 mod kept;
 mod older;
+pub mod project;
 pub mod record;
 pub mod run;
 mod servers;

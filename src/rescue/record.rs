@@ -50,6 +50,9 @@ pub struct Rehearsal {
     /// Paths of the snapshots that a rescue did not restore, because the target's system keeps its own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_restored: Vec<ExactPath>,
+    /// How the machine has started, in a drill that boots.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boot: Option<Boot>,
     /// The age of the newest data when the drill began.
     pub rpo_seconds: u64,
     pub rpo_wanted_seconds: Option<u64>,
@@ -63,6 +66,25 @@ pub struct Rehearsal {
     pub findings: Vec<Finding>,
     /// The number of findings that are not listed.
     pub more_findings: u64,
+}
+
+/// What was seen of a machine that was started from its backup.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Boot {
+    /// `BIOS` or `UEFI`.
+    pub firmware: String,
+    pub has_kvm: bool,
+    /// How it has shown that it was up; `None` if it never came up.
+    pub sign: Option<String>,
+    /// From switching it on until it was up, or was given up.
+    pub seconds: f64,
+    pub failed_units: Vec<String>,
+    /// Those that had failed on the original at the time of its backup.
+    pub failed_before: Vec<String>,
+    /// The end of what it wrote to its serial console.
+    pub console: String,
+    /// Its screen as a PNG, in base64.
+    pub screen: Option<String>,
 }
 
 /// A snapshot that was restored.
@@ -177,6 +199,8 @@ pub enum Problem {
     Unconfirmed,
     /// The database's programs are not on this machine.
     NotInstalled,
+    /// The dump is loaded with these options, once the rebuilt machine has started.
+    AfterBoot { snapshot: SnapshotId, options: String },
     /// The databases are loaded, but into the default tablespace.
     Tablespaces,
 }

@@ -27,8 +27,9 @@ pub fn execute(
     let mut options = Options { confirmed: confirmed.to_vec(), ..Options::default() };
     let (steps, mut record) = (&plan.content.steps, None);
     let is_load = |step: &Step| step.dump().is_some();
+    let late = late(steps);
     for step in steps {
-        if !is_load(step) {
+        if !late.contains(step.id.as_str()) {
             options.only.push(step.id.clone());
         }
         let Work::Files(files) = &step.work else { continue };
@@ -44,8 +45,13 @@ pub fn execute(
         record = (options.only.len() == steps.len()).then_some(restored);
     }
     if steps.iter().any(is_load) {
-        let looks = steps.iter().filter(|step| step.does(&Task::Begin));
-        options.only.extend(looks.map(|step| step.id.clone()));
+        let mut looks: Vec<&Step> = steps.iter().filter(|step| step.does(&Task::Begin)).collect();
+        while let Some(look) = looks.pop() {
+            options.only.push(look.id.clone());
+            looks.extend(
+                steps.iter().filter(|step| look.needs.contains(&step.id) && !options.only.contains(&step.id)),
+            );
+        }
         let looked = if options.only.is_empty() {
             None
         } else {
@@ -63,6 +69,17 @@ pub fn execute(
     }
     host.jobs.iter_mut().for_each(|job| judge(plan, &record, job));
     again::take_up(context, (plan, &record), &host.restored, &mut host.jobs).map(Some)
+}
+
+/// The steps that load a dump, or wait for one that does. They run after all files were compared.
+fn late(steps: &[Step]) -> BTreeSet<&str> {
+    let mut late = BTreeSet::new();
+    for step in steps {
+        if step.dump().is_some() || step.needs.iter().any(|need| late.contains(need.as_str())) {
+            late.insert(step.id.as_str());
+        }
+    }
+    late
 }
 
 /// Applies the plan, and continues after failed steps. Failures to set up the machine, such as an unavailable

@@ -50,6 +50,9 @@ pub struct Rescue {
     /// The requested jobs and hosts; all if empty.
     pub names: Vec<String>,
     pub target: PathBuf,
+    /// The new disks of a machine that is rebuilt below `target`, as `--to-disk` has named them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub disks: Vec<String>,
     /// The time of the newest snapshot used; later ones are ignored when the rescue continues.
     pub until: Timestamp,
     /// The time of `--before`, up to which the log of databases is replayed.

@@ -33,6 +33,7 @@ use crate::system::action::recovery::Recovery;
 use crate::system::action::task::{DumpTask, Task};
 use crate::system::action::through::Through;
 use crate::system::container::inside::Inside;
+use crate::system::rebuild::inspect::Inspection;
 use crate::system::rebuild::rewrite::Rewrite;
 
 /// Path prefix for an action's temporary files and mounts.
@@ -200,7 +201,7 @@ pub enum Operation {
     /// Restores a base backup of PostgreSQL.
     Recover(Box<Recovery>),
     /// Finds the target disk by its identity, or creates the image if necessary and attaches it to a loop
-    /// device. Then registers the partitions with the kernel (`partx --update`, because not every kernel
+    /// device. Then registers the partitions with the kernel (`partx --add`, because not every kernel
     /// reads tables itself) and binds the disk's name. Releasing the action detaches whatever it attached.
     Attach(TargetDisk),
     /// Writes a temporary file and renames it into place. Creates missing parent directories.
@@ -221,6 +222,8 @@ pub enum Operation {
         path: String,
         rewrite: Rewrite,
     },
+    /// Fails unless a rebuilt machine has what its next boot needs.
+    Inspect(Inspection),
     /// Restores files from the plan's snapshot to their original paths below `target`.
     RestoreFiles {
         target: String,

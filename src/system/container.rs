@@ -4,6 +4,8 @@
 
 pub mod compose;
 pub mod inside;
+mod named;
+pub mod record;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -11,8 +13,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::sys::command::{Input, Invocation};
-use crate::system::model::containers::Container;
-use crate::system::parse::containers::parse_containers;
+use crate::system::model::containers::{Container, Volume};
+use crate::system::parse::containers::{parse_containers, parse_volumes};
 
 const ANSWER_LIMIT: Duration = Duration::from_secs(120);
 const ANSWER_MAX_BYTES: usize = 64 << 20;
@@ -59,6 +61,38 @@ impl Runtime {
         parse_containers(&text)
             .map(Some)
             .ok_or_else(|| format!("`{} inspect` printed invalid output", self.program()))
+    }
+
+    fn volumes(self, names: &[&str]) -> Result<Vec<Volume>, String> {
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        let text = self.ask(&[&["volume", "inspect", "--"], names].concat())?.unwrap_or_default();
+        parse_volumes(&text)
+            .ok_or_else(|| format!("`{} volume inspect` printed invalid output", self.program()))
+    }
+
+    /// The directory in which it keeps its volumes; `None` if it does not answer.
+    pub fn volume_store(self) -> Option<PathBuf> {
+        // `docker` may be podman under another name.
+        let mut formats = ["{{.DockerRootDir}}/volumes", "{{.Store.VolumePath}}"].into_iter();
+        formats.find_map(|format| {
+            let path = PathBuf::from(self.ask(&["info", "--format", format]).ok()??.trim());
+            (path.is_absolute() && path != Path::new("/volumes")).then_some(path)
+        })
+    }
+
+    /// The first program for compose files that is installed, of those that go with this runtime.
+    pub fn compose(self) -> Option<&'static [&'static str]> {
+        let all: &[&[&str]] = match self {
+            Runtime::Docker => &[&["docker", "compose"], &["docker-compose"]],
+            Runtime::Podman => &[&["podman-compose"], &["podman", "compose"], &["docker-compose"]],
+        };
+        all.iter().copied().find(|words| {
+            let invocation =
+                Invocation::new(words[0], words[1..].iter().chain(&["version"])).within(ANSWER_LIMIT);
+            invocation.without_secrets().run(Input::Nothing, None).is_ok_and(|finished| finished.is_success())
+        })
     }
 
     /// The first runtime that has `image` on this machine.

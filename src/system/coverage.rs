@@ -1,6 +1,6 @@
 //! Compares the file systems that a machine says it has with what a backup has taken.
 //!
-//! The answer comes from the captured state, the sources and the rules alone. All three are in a snapshot, so a
+//! The answer comes from the captured state and the `Scope` alone. Both are in a snapshot, so a
 //! rebuild gets the same one as the backup, also for the snapshots of earlier releases.
 
 use std::collections::BTreeMap;
@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use crate::filter::Rules;
 use crate::system::model::storage::Storage;
+use crate::system::model::storage::content::Content;
 use crate::system::model::storage::mounts::Mount;
 
 /// File systems that are made once, from files that lie elsewhere.
@@ -18,6 +19,31 @@ const IMAGES: [&str; 4] = ["squashfs", "erofs", "iso9660", "udf"];
 pub struct Scope {
     pub sources: Vec<PathBuf>,
     pub rules: Rules,
+    /// File systems that the backup has passed, and in which it has found nothing to save.
+    pub spared: Vec<String>,
+}
+
+/// The detail of the system's attachment with `Scope::spared`, one on each line.
+pub const SPARED: &str = "spared";
+
+/// Where the subvolumes of btrfs appear that are not mounted by themselves. Read-only ones are snapshots.
+pub fn nested(storage: &Storage) -> Vec<String> {
+    let mut points = Vec::new();
+    for mount in &storage.mounts {
+        let content = mount.device.as_ref().and_then(|key| storage.device(key)?.content.as_ref());
+        let Some(Content::FileSystem(fs)) = content else { continue };
+        for subvolume in fs.subvolumes.iter().filter(|subvolume| !subvolume.is_read_only) {
+            let path = Path::new("/").join(&subvolume.path);
+            let is_mounted = storage
+                .mounts
+                .iter()
+                .any(|one| one.device == mount.device && path == Path::new(&one.fs_root));
+            let rest = path.strip_prefix(&mount.fs_root).ok().filter(|_| !is_mounted);
+            points.extend(rest.map(|rest| Path::new(&mount.target).join(rest).display().to_string()));
+        }
+    }
+    points.retain(|point| Mount::is_recorded_at(point));
+    points
 }
 
 /// What became of the files of a file system; the better fate is the lower.
@@ -39,7 +65,7 @@ impl Scope {
     }
 
     /// The fate of each local file system, by its mount point.
-    pub fn fates<'s>(&self, storage: &'s Storage) -> BTreeMap<&'s str, Fate> {
+    pub fn fates(&self, storage: &Storage) -> BTreeMap<String, Fate> {
         let mut fates = BTreeMap::new();
         for entry in
             storage.fstab.iter().filter(|entry| entry.device.is_some() && entry.target.starts_with('/'))
@@ -70,7 +96,8 @@ impl Scope {
         }
         // The captured mounts leave out those of the kernel and of containers.
         fates.retain(|point, fate| *fate != Fate::Unmounted || Mount::is_recorded_at(point));
-        fates
+        let nested = nested(storage).into_iter().map(|point| (point.clone(), self.fate(&point)));
+        nested.chain(fates.into_iter().map(|(point, fate)| (point.to_owned(), fate))).collect()
     }
 
     /// That of a file system which is mounted at `point`.
@@ -79,7 +106,9 @@ impl Scope {
         let source = self.sources.iter().filter(|source| point.starts_with(source)).max();
         if source.is_some_and(|source| source == point) {
             Fate::Saved
-        } else if self.rules.name(point, source.map_or(Path::new("/"), PathBuf::as_path)) {
+        } else if self.spared.iter().any(|spared| point == Path::new(spared))
+            || self.rules.name(point, source.map_or(Path::new("/"), PathBuf::as_path))
+        {
             Fate::Excluded
         } else if source.is_some() && !self.rules.stay_on_one() {
             Fate::Saved
@@ -130,7 +159,10 @@ mod tests {
         let filter =
             Filter::new(FilterOptions { exclude, one_file_system, ..FilterOptions::default() }).unwrap();
         let sources = sources.iter().map(PathBuf::from).collect();
-        Scope { sources, rules: filter.kept().unwrap_or_default() }.fates(&storage).into_values().collect()
+        Scope { sources, rules: filter.kept().unwrap_or_default(), spared: Vec::new() }
+            .fates(&storage)
+            .into_values()
+            .collect()
     }
 
     #[test]

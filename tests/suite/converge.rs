@@ -10,7 +10,6 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::machine;
 use crate::program::{Run, finish};
 use crate::world::{World, this_machine};
 
@@ -136,16 +135,11 @@ impl Systems {
         if !crate::skip::can_mount() || !Path::new("/usr/sbin/debootstrap").exists() {
             return skip("only root, who may mount, can install a system, and only with debootstrap");
         }
-        let cache = machine::cache();
+        let cache =
+            Path::new(&std::env::var_os("HOME").unwrap_or_default()).join(".cache/lifeboat-ci/machine");
         let [source, fresh] = ["source", "fresh"].map(|name| world.path(name));
-        for (script, what, root) in [
-            ("machine", "prepare", None),
-            ("machine-converge", "source", Some(&source)),
-            ("machine-converge", "fresh", Some(&fresh)),
-        ] {
-            let words = [what, cache.to_str().unwrap()];
-            let words: Vec<&str> = words.into_iter().chain(root.map(|root| root.to_str().unwrap())).collect();
-            let run = helper(script, &words);
+        for (what, root) in [("source", &source), ("fresh", &fresh)] {
+            let run = helper("machine-converge", &[what, cache.to_str().unwrap(), root.to_str().unwrap()]);
             assert_eq!(run.status, Some(0), "{run:?}");
         }
         back_up(&world, &source);
@@ -324,8 +318,9 @@ fn nothing_of_what_is_here_is_taken_away() {
 
 #[test]
 fn a_minimal_debian_becomes_what_another_was_data_and_all() {
-    if !machine::is_wanted("converge") {
-        return;
+    // It takes many minutes, and a mirror of packages.
+    if !matches!(std::env::var("LIFEBOAT_TEST_MACHINE").as_deref(), Ok("1" | "converge")) {
+        return crate::skip::skip_optional("it runs only with LIFEBOAT_TEST_MACHINE=converge");
     }
     let Some(systems) = Systems::installed() else { return };
     let source = systems.world.path("source");

@@ -10,7 +10,9 @@ fn on_machine(script: &str) {
         return;
     }
     let functions = include_str!("../support/small-machine.sh");
-    let Some(run) = among_mounts(&World::new(), &format!("{functions}\nset -x\n{script}")) else { return };
+    let image = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/container-image");
+    let script = format!("IMAGE={image}\n{functions}\nmount -t tmpfs none /mnt\nset -x\n{script}");
+    let Some(run) = among_mounts(&World::new(), &script) else { return };
     assert_eq!(run.status, Some(0), "{run:?}");
 }
 
@@ -50,6 +52,77 @@ fn logical_partitions_a_swap_file_and_a_database_come_back() {
         look 1; test "$(stat -c '%s %a' seen/swapfile) $(blkid -p -o value -s TYPE seen/swapfile)" = '8388608 600 swap'
         test $(uuid ${disk}p5) = $swap; test $(blockdev --getsize64 ${disk}p1) -gt 200000000
         umount seen; mount -o ro ${disk}p6 seen; test $(sqlite3 seen/app.db 'SELECT * FROM t') = 42"#,
+    );
+}
+
+/// The small machine has no boot loader, so a rescue of it ends with 3 at best.
+#[test]
+fn one_command_rebuilds_every_job_and_overwrites_nothing_unasked() {
+    on_machine(
+        r#"machine 'label: dos\nsize=120MiB, type=83\ntype=83'; add 2 /srv; echo old > root/srv/orders
+        ends 0 inside backup /srv
+        ends 2 $LB rescue --to-disk image:new.img; told 'no job of it saves /'
+        ends 2 $LB drill --boot; told 'nothing to boot'
+        ends 0 inside backup / /srv --system --one-file-system
+        echo new > root/srv/orders; ends 0 inside backup /srv
+        lose
+        ends 2 $LB rescue --to-disk image:a.img --to-disk image:b.img; told 'no disk to replace'
+        ends 2 $LB rescue --to-disk image:new.img --size 70M; told 'too small'
+        mount --bind /dev/null $(readlink -f $(command -v sfdisk)); mount --bind /dev/null $(readlink -f $(command -v mkfs.ext4))
+        ends 1 $LB rescue --to-disk image:new.img; told 'apt-get install e2fsprogs fdisk'
+        umount /usr/sbin/sfdisk /usr/sbin/mke2fs; test ! -e new.img
+        echo precious > new.img
+        ends 1 $LB rescue --to-disk image:new.img; told 'add --wipe'
+        ends 13 $LB rescue --to-disk image:new.img --wipe; test $(cat new.img) = precious
+
+        # A step fails, and the same command goes on from there.
+        rm new.img; mount --bind /bin/false /usr/sbin/mke2fs
+        ends 1 $LB rescue --to-disk image:new.img; told 'the same command continues'
+        umount /usr/sbin/mke2fs
+        ends 3 $LB rescue --to-disk image:new.img; told 'continuing the rebuild'; told 'none was installed'
+        test -z "$(losetup --associated new.img)"
+        look 2; test $(cat seen/orders) = new"#,
+    );
+}
+
+#[test]
+fn a_table_that_names_a_device_which_is_not_there_fails_the_last_step() {
+    on_machine(
+        r"machine 'label: dos\ntype=83'; echo 'UUID=0123-4567 /data ext4 defaults 0 0' >> root/etc/fstab
+        inside backup / --system --one-file-system; lose
+        ends 1 $LB rescue --to-disk image:new.img; told 'would not start: /etc/fstab names UUID=0123-4567'",
+    );
+}
+
+#[test]
+fn database_servers_come_back_loaded_with_their_logins_and_tablespaces() {
+    if !are_there(&["pg_ctlcluster", "mariadbd"]) {
+        return;
+    }
+    on_machine(
+        r#"machine 'label: dos\ntype=83' 900M
+        echo 'tar -xf image.tar -C root --exclude=./run --exclude=./var/run' > unpack; IMPORT='sh unpack' $IMAGE; ln -s /run root/var/run
+        printf '[mysqld]\ninnodb_log_file_size = 8M\n' > root/etc/my.cnf; printf '[client]\npassword = sesame\n' > root/etc/login
+        install -d -o postgres root/space; servers mariadb
+        pg -d postgres -c "CREATE TABLESPACE fast LOCATION '/space'" -c 'CREATE DATABASE shop' -c "ALTER ROLE clerk PASSWORD 'p'"
+        pg -d shop -c 'CREATE TABLE orders TABLESPACE fast AS SELECT generate_series(1, 9)'
+        maria 'CREATE DATABASE shop; CREATE TABLE shop.t AS SELECT 7; CREATE USER app@localhost IDENTIFIED BY "x"'
+        seen() {
+            pg -d shop -c 'TABLE orders' -c "SELECT tablespace FROM pg_tables WHERE tablename = 'orders'" \
+                -c "SELECT rolname, rolpassword FROM pg_authid WHERE rolcanlogin" -c 'SELECT datname, datcollate FROM pg_database ORDER BY 1'
+            maria 'SELECT * FROM shop.t; SHOW CREATE USER app@localhost; SHOW CREATE USER root@localhost'
+        }
+        seen > before
+        printf '%s\n' '[job.all]' "sources = '/'" 'one_file_system = true' 'system = true' 'database = [' \
+            "{ name = 'pg', engine = 'postgres', user = 'clerk', bin_dir = '$postgres' }," \
+            "{ name = 'maria', engine = 'mariadb', credentials_file = '/etc/login' }]" > job.toml
+        ends 0 inside --config $PWD/job.toml backup all
+        lose
+        ends 3 $LB rescue --to-disk image:new.img; told '2 database dumps'; test $(grep -c '^partial' told) = 2
+        attach new.img; mount ${disk}p1 root; mount --bind /dev root/dev; mount -t tmpfs none root/run; mount -t proc proc root/proc
+        test -z "$(ls -A root/tmp)"
+        echo 'exec mariadbd --user=mysql --datadir=/var/lib/mysql --skip-networking' > root/entry/again
+        servers again; seen | diff before -"#,
     );
 }
 

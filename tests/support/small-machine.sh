@@ -1,10 +1,10 @@
 # shellcheck shell=sh disable=SC2154
 # A machine of a few programs on a loop device, which is backed up from inside and rebuilt into an image. It cannot
-# boot; tests/support/machine has one that does. Source this in a mount namespace of its own.
+# boot; benches/machines.py has those that do. Source this in a mount namespace of its own.
 
 loops=
 # shellcheck disable=SC2064
-trap "cd '$PWD'"'; umount -R root seen 2> /dev/null || :
+trap "cd '$PWD'"'; halt; umount -R root seen 2> /dev/null || :
   for loop in $loops; do partx -d "$loop" || :; losetup -d "$loop"; done' EXIT
 
 # attach IMAGE: makes it the device $disk.
@@ -25,14 +25,14 @@ add() {
   echo "UUID=$(uuid "${disk}p$1") $2 ext4 defaults 0 0" >> root/etc/fstab
 }
 
-# machine TABLE: the input for sfdisk, of which the first partition becomes `/`.
+# machine TABLE [SIZE]: the input for sfdisk, of which the first partition becomes `/`.
 machine() {
-  truncate -s 200M old.img
+  truncate -s "${2:-200M}" old.img
   printf '%b\n' "$1" | sfdisk -q old.img
   attach old.img
   add 1 /
   (cd root && mkdir -p bin dev proc run sys tmp var/tmp)
-  for program in sh cat chmod chown dirname env fallocate find id mkdir mkswap mv rm sed sqlite3 sync \
+  for program in sh cat chmod chown dirname env fallocate find flock id install mkdir mkswap mv rm sed sqlite3 stat sync \
     lsblk blkid findmnt sfdisk; do
     cp "$(command -v "$program")" root/bin/
   done
@@ -50,6 +50,7 @@ machine() {
   chmod +x root/bin/lsblk
   echo 'root:x:0:0::/root:/bin/sh' > root/etc/passwd
   echo 'root:x:0:' > root/etc/group
+  echo '127.0.0.1 localhost' > root/etc/hosts
   mount --bind /dev root/dev
   mount -t sysfs -o ro sys root/sys
   mount -t proc proc root/proc
@@ -58,9 +59,36 @@ machine() {
   ln -s /run/outside "root$PWD"
 }
 
-inside() { PATH=/bin TMPDIR=/run "$(command -v chroot)" root /run/lifeboat "$@"; }
+within() { env PATH="/bin:/usr/bin:/usr/sbin:${postgres-}" TMPDIR=/run "$(command -v chroot)" root "$@"; }
 
-lose() { umount -R root; }
+inside() { within /run/lifeboat "$@"; }
+
+# Ends the programs that run below `root`.
+halt() {
+  for process in /proc/[0-9]*; do
+    [ "$(readlink "$process/root")" != "$PWD/root" ] || { kill -KILL "${process#/proc/}" && sleep 0.2; } || :
+  done 2> /dev/null
+}
+
+lose() { halt && umount -R root; }
+
+# servers: starts the PostgreSQL and the MariaDB of tests/support/container-image below `root`.
+servers() {
+  postgres=$(find /usr/lib/postgresql -path '*/bin' | sort -V | tail -n 1)
+  mount -t tmpfs none root/dev/shm
+  install -d -m 1777 root/run/postgresql root/run/mysqld
+  within env POSTGRES_USER=clerk sh /entry/postgres > postgres.log 2>&1 &
+  within env MARIADB_ROOT_PASSWORD=sesame sh /entry/"$1" > mariadb.log 2>&1 &
+  for _ in $(seq 300); do
+    { pg -d postgres -c 'SELECT 1' && maria 'SELECT 1'; } > /dev/null 2>&1 && return
+    sleep 0.3
+  done
+  cat postgres.log mariadb.log && return 1
+}
+
+pg() { within psql -XAtq -v ON_ERROR_STOP=1 -U clerk "$@"; }
+
+maria() { within env MYSQL_PWD=sesame mariadb -NBe "$1"; }
 
 # plan: writes p.toml, which rebuilds the machine into new.img.
 plan() {

@@ -1,5 +1,6 @@
 //! `lifeboat drill`: rehearses recoveries, and shows what earlier drills proved.
 
+mod boot;
 pub(super) mod finish;
 mod fleet;
 mod run;
@@ -13,7 +14,7 @@ use clap::ValueEnum;
 use crate::cli::context::Context;
 use crate::cli::exit::CommandResult;
 use crate::cli::guarding::TrustedArg;
-use crate::cli::values::{parse_duration, parse_percent};
+use crate::cli::values::{parse_duration, parse_percent, parse_secret, parse_size};
 
 /// Rehearse recoveries, and prove that they work
 ///
@@ -29,6 +30,8 @@ use crate::cli::values::{parse_duration, parse_percent};
     "lifeboat drill": "Restore and compare the newest snapshot of every job, and sign the result.",
     "lifeboat drill web1 --rto 4h --rpo 24h": "Only the jobs of one host, measured against objectives.",
     "lifeboat drill --sample 5%": "Restore a part of the files, a different one each time: for every night.",
+    "lifeboat drill web1 --boot --check 'curl -f http://localhost/'":
+        "Rebuild web1 into an image, start it in QEMU without a network, and run a check inside.",
     "lifeboat drill web1.toml":
         "Rehearse a plan file with its services and checks; see lifeboat-plan-file(5).",
     "lifeboat drill --without-cache --without-replica paris":
@@ -89,6 +92,28 @@ pub struct RunArgs {
     /// Needs a repository in a local directory and an age identity file.
     #[arg(long, conflicts_with_all = ["sample", "without_replica"])]
     pub tool_less: bool,
+
+    /// Rebuild each host into an image, and start it in QEMU without a network; saved disks start too
+    ///
+    /// Needs root, and a backup of / with the system's state; see lifeboat-drills(7).
+    #[arg(long, conflicts_with_all = ["sample", "tool_less"])]
+    pub boot: bool,
+
+    /// A command that must succeed in the started machine, besides the job's `boot_checks`; repeatable
+    #[arg(long, value_name = "COMMAND", requires = "boot")]
+    pub check: Vec<String>,
+
+    /// How long the machine may take to come up (default: 10m with KVM, 30m without)
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration, requires = "boot")]
+    pub boot_timeout: Option<Duration>,
+
+    /// The machine's memory (default: the original's, up to half of what is free here)
+    #[arg(long, value_name = "SIZE", value_parser = parse_size, requires = "boot")]
+    pub memory: Option<u64>,
+
+    /// Read the passphrase of a LUKS container whose header was saved from a file, as in luks-root=FILE; repeatable
+    #[arg(long, value_name = "NAME=FILE", value_parser = parse_secret, requires = "boot")]
+    pub secret: Vec<(String, PathBuf)>,
 
     #[command(flatten)]
     pub trust: TrustedArg,

@@ -5,6 +5,7 @@
 mod advice;
 mod ask;
 mod damaged;
+mod disks;
 mod hosts;
 mod room;
 mod show;
@@ -16,6 +17,7 @@ use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::commands::bootstrap;
 use crate::cli::commands::drill::finish;
+use crate::cli::commands::rescue::ask::Asked;
 use crate::cli::commands::runbook::begin::operator;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -23,8 +25,11 @@ use crate::cli::guarding::TrustedArg;
 use crate::cli::notifying::{self, Activity};
 use crate::cli::opening;
 use crate::cli::published::mark_recovered;
+use crate::cli::values::{parse_secret, parse_size};
 use crate::drill::record::Drill;
-use crate::rescue::state::unfinished;
+use crate::repo::read::IndexedRepository;
+use crate::rescue::disks::mapping;
+use crate::rescue::state::{Rescue, unfinished};
 use crate::sys::clock::SystemClock;
 use crate::sys::file::absolute;
 use crate::text::{escape, format};
@@ -35,6 +40,8 @@ Examples:
       Ask which hosts are lost and where to restore them, show the plan, and run it.
   lifeboat rescue web1 --target /
       Turn this freshly installed machine into web1.
+  lifeboat rescue web1 --to-disk S3Z9NX0M
+      From a rescue system: rebuild web1 on the empty disk with this serial number, ready to boot.
   lifeboat rescue --target /mnt/new --dry-run
       Show how long restoring every host would take, and whether there is room.
   lifeboat rescue web1 db1/shop --target /mnt/new --confirm standby
@@ -51,6 +58,9 @@ Examples:
 /// Onto `/`, a running system, packages, accounts and units come first, and the system keeps what is its own,
 /// such as /boot, /etc/fstab and /usr outside /usr/local; the report names these paths. Where something that
 /// exists would change, the machine's name is asked for.
+///
+/// With --to-disk, a host that has saved `/` and its system's state is rebuilt on new disks, from their
+/// partitions to its databases and its boot loader; see lifeboat-rebuild(7).
 ///
 /// After an interruption, the same command continues. It compares everything again, rows of databases
 /// included, and restores what is missing or differs by then. A database that an earlier rescue has restored
@@ -70,6 +80,24 @@ pub struct Args {
     #[arg(long, short, value_name = "DIR")]
     pub target: Option<PathBuf>,
 
+    /// Rebuild the machine on this disk: SERIAL, wwn:WWN, /dev/NODE or image:FILE; once for each of its disks
+    ///
+    /// The first replaces the disk that held `/`. OLD=NEW says which old one is meant, as in sdb=S3Z9NX0M.
+    #[arg(long, value_name = "DISK", conflicts_with = "target", value_parser = mapping::spell)]
+    pub to_disk: Vec<String>,
+
+    /// The size of each image (default: that of the old disk)
+    #[arg(long, value_name = "SIZE", requires = "to_disk", value_parser = parse_size)]
+    pub size: Option<u64>,
+
+    /// Overwrite disks and images that are not empty
+    #[arg(long, requires = "to_disk")]
+    pub wipe: bool,
+
+    /// Read the passphrase of a LUKS container from a file, as in luks-root=FILE; repeatable
+    #[arg(long, value_name = "NAME=FILE", requires = "to_disk", value_parser = parse_secret)]
+    pub secret: Vec<(String, PathBuf)>,
+
     /// Take the newest snapshots until this time, such as the last hour before an attack
     ///
     /// A snapshot that was finished or stored later is skipped, whatever date it bears. Databases with
@@ -81,9 +109,9 @@ pub struct Args {
     #[arg(long, short = 'n')]
     pub dry_run: bool,
 
-    /// Confirm in advance that this machine may be changed, by its name
-    #[arg(long, value_name = "MACHINE")]
-    pub confirm: Option<String>,
+    /// Confirm in advance that this machine may be changed, or a disk overwritten, by its name; repeatable
+    #[arg(long, value_name = "MACHINE|DISK")]
+    pub confirm: Vec<String>,
 
     /// Start over instead of continuing an interrupted rescue
     #[arg(long)]
@@ -126,7 +154,13 @@ fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
             && args.target.as_ref().is_none_or(|wanted| absolute(wanted) == *target)
     };
     let mut open = unfinished(&state_dir);
-    open.retain(|rescue| is_selected(&rescue.names, &rescue.target));
+    open.retain(|rescue| is_selected(&rescue.names, &rescue.target) && rescue.disks == args.to_disk);
+    // A rebuild that was refused before its first step has nothing to continue.
+    for idle in
+        open.extract_if(.., |one| !one.disks.is_empty() && disks::open_plan(one, &state_dir).is_none())
+    {
+        idle.remove(&state_dir)?;
+    }
     if args.restart && !args.dry_run {
         open.drain(..).try_for_each(|rescue| {
             hosts::end_session(&rescue, &state_dir)?;
@@ -140,31 +174,35 @@ fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
     if let Some(text) = &args.before {
         rescue.before = Some(moment::parse(text, SystemClock.now()).map_err(Failure::usage)?.last);
     }
-    if !is_new {
-        let (began, target) = (format::timestamp(rescue.began), escape::path(&rescue.target));
+    let began = format::timestamp(rescue.began);
+    if !is_new && rescue.disks.is_empty() {
         context.output.note(&format!(
-            "continuing the rescue to {target} that was begun at {began}: restored data is compared again; \
-             --restart takes newer snapshots"
+            "continuing the rescue to {} that was begun at {began}: restored data is compared again; \
+             --restart takes newer snapshots",
+            escape::path(&rescue.target)
         ));
+    } else if !is_new {
+        context
+            .output
+            .note(&format!("continuing the rebuild that was begun at {began}; --restart --wipe starts over"));
     }
-    if !args.dry_run {
+    if !args.dry_run && rescue.disks.is_empty() {
         hosts::end_session(&rescue, &state_dir)?;
     }
     let indexed = repository.load_index()?;
-    let hosts = hosts::prepare(&mut asked, &mut rescue, context, &indexed)?;
-    if args.dry_run {
-        context.output.note("nothing was done");
-        return Ok(None);
-    }
-    if asked.target == Path::new("/") {
-        mark_recovered(context)?;
-    }
     // Read before the rescue, which may bring back a configuration with an outdated address.
     let url = context.repository(None)?.url;
     let is_configured =
         context.settings()?.repository.values().any(|one| Path::new(&one.url) == Path::new(&url));
-    let confirmed: Vec<String> = args.confirm.iter().cloned().collect();
-    let mut drill = hosts::execute(&mut rescue, (hosts, is_new), &confirmed, context, &indexed)?;
+    let drill = if rescue.disks.is_empty() {
+        restore(args, (&mut asked, &mut rescue), is_new, context, &indexed)?
+    } else {
+        disks::rebuild(args, (&mut asked, &mut rescue), context, &indexed)?
+    };
+    let Some(mut drill) = drill else {
+        context.output.note("nothing was done");
+        return Ok(None);
+    };
     drill.rehearsals.iter_mut().for_each(|job| advice::annotate(job, &asked.snapshot_list));
     drill.conclude(&operator(None), SystemClock.now());
     finish::keep(&mut drill, indexed.repository(), &state_dir, context)?;
@@ -172,6 +210,28 @@ fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
     if is_configured && asked.target == Path::new("/") {
         bootstrap::keep_address(&url, context)?;
     }
-    advice::next(&drill, rescue.before, &asked.snapshot_list, context, &indexed)?;
+    if rescue.disks.is_empty() {
+        advice::next(&drill, rescue.before, &asked.snapshot_list, context, &indexed)?;
+    } else {
+        advice::after_rebuild(&drill, rescue.before, context);
+    }
     Ok(Some(drill))
+}
+
+/// Restores the hosts below the target. Returns the record, or `None` for a dry run.
+fn restore(
+    args: &Args,
+    (asked, rescue): (&mut Asked, &mut Rescue),
+    is_new: bool,
+    context: &Context,
+    indexed: &IndexedRepository,
+) -> Result<Option<Drill>, Failure> {
+    let hosts = hosts::prepare(asked, rescue, context, indexed)?;
+    if args.dry_run {
+        return Ok(None);
+    }
+    if asked.target == Path::new("/") {
+        mark_recovered(context)?;
+    }
+    hosts::execute(rescue, (hosts, is_new), &args.confirm, context, indexed).map(Some)
 }

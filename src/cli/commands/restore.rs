@@ -26,6 +26,7 @@ use crate::cli::{choosing, guarding, opening, replicas, warm_up};
 use crate::repo::open::prefetch::Purpose;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::DIRECTORY;
+use crate::rescue::whole::name_of;
 use crate::restore::execute::execute;
 use crate::restore::guard::trust::{Consent, Trust};
 use crate::restore::guard::{Guards, idle_excludes};
@@ -35,6 +36,7 @@ use crate::restore::plan::plan;
 use crate::restore::repository::{RepositorySource, origin_of};
 use crate::sys::block::is_block_device;
 use crate::sys::process;
+use crate::system::container::record;
 use crate::text::escape;
 
 /// Restore files
@@ -290,6 +292,14 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
         let target = args.target.as_ref().map(|target| target.to_string_lossy());
         let place = target.as_ref().map_or(vec!["--in-place"], |target| vec!["--target", target]);
         choosing::expect_path(&reading, &snapshot, args.snapshot.path.as_deref(), ("restore", &place))?;
+    }
+    let project = snapshot.attachments.iter().find(|one| one.kind == record::KIND).filter(|_| args.in_place);
+    if let Some(volumes) = project.and_then(|project| project.details.get(record::CAVEAT)) {
+        let (volumes, job) = (escape::text(volumes), escape::shell(&name_of(&snapshot)));
+        context.output.warning(&format!(
+            "a new container will not see the files of {volumes}; `lifeboat rescue {job} --target /` restores \
+             volumes as volumes, and starts the project"
+        ));
     }
     let mut options = options(args, indexed.repository().state_dir(), &snapshot);
     if indexed.repository().client().store().blocking().is_none() {

@@ -11,6 +11,7 @@ mod compare;
 mod join;
 mod key;
 mod kit;
+mod machine;
 mod replacement;
 mod servers;
 mod steps;
@@ -61,12 +62,19 @@ use crate::text::escape;
         "Ask only when, for the passphrase of the kit, and whether to go ahead.",
     "lifeboat setup /srv --repo /backup/repo --tell nobody --new-passphrase-file kit.pass --yes":
         "Ask nothing: for tools that set up machines.",
+    "lifeboat setup --whole-machine --repo sftp://nas/backups": "Back up all that a rebuild on an empty disk needs.",
     "lifeboat setup --join web1.join /etc /srv --yes": "Become a host of a fleet, with a key that only adds.",
 })]
 pub struct Args {
     /// Files and directories to back up; --repo gives the destination
     #[arg(value_name = "PATH")]
     pub sources: Vec<PathBuf>,
+
+    /// Back up the whole machine: every local file system, its state and its databases
+    ///
+    /// From such a backup, `rescue --to-disk` rebuilds it, and `drill --boot` starts it. Needs root.
+    #[arg(long, conflicts_with = "sources")]
+    pub whole_machine: bool,
 
     /// Join a repository with the file that `lifeboat host add` wrote
     ///

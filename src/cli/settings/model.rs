@@ -23,6 +23,7 @@ use crate::schedule::calendar::{self, Calendar};
 use crate::schema::keys::keys;
 use crate::schema::values::pattern;
 use crate::schema::{Kind, PATTERNS};
+use crate::system::capture::contribute::BootWishes;
 
 const REPOSITORY_NAME: Kind = Kind::Name(&["repository"]);
 const HOST: Kind = Kind::Checked("a host's name in quotes: letters, digits, `.`, `_` and `-`", |text| {
@@ -130,6 +131,11 @@ keys! {
         /// Include LUKS headers in the system's state. Anyone who can read a snapshot and knows any
         /// passphrase that a header ever had can open the disk.
         luks_headers: Option<bool>,
+        /// Commands that `drill --boot` runs as root in the started machine, each with `sh`. Each has a minute to
+        /// end with 0, and is repeated meanwhile.
+        boot_checks: Vec<String>,
+        /// Units that may fail in that machine, because they need hardware or a network.
+        boot_may_fail: Vec<String>,
         /// Commands that pause writers while the files are read, or while the snapshot below is made.
         freeze: Option<FreezeSettings>,
         /// A file system snapshot to read instead of the live files. The original paths are recorded.
@@ -183,6 +189,15 @@ keys! {
 pub type Job<'a> = (&'a str, &'a JobSettings);
 
 impl JobSettings {
+    /// Whether the machine can be rebuilt from this job's snapshots.
+    pub fn is_whole_machine(&self) -> bool {
+        self.system == Some(true) && self.sources.iter().any(|source| source.as_os_str() == "/")
+    }
+
+    pub fn boot_wishes(&self) -> BootWishes {
+        BootWishes { checks: self.boot_checks.clone(), may_fail: self.boot_may_fail.clone() }
+    }
+
     pub fn calendar(&self) -> Option<Calendar> {
         // The schedule was validated when the configuration was read.
         Calendar::parse(self.schedule.as_ref()?).ok()

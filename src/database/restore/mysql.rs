@@ -247,7 +247,7 @@ impl Restore<'_> {
         let mut look = self.with_client(r#"exec "$@""#, &[], None, self.entry(&file.path));
         look.argv.extend(session::OPTIONS.map(str::to_owned));
         let (scope, staged) = (self.scope(stage), stage.loaded.clone());
-        look.through = Some(Through::Comparison { scope, staged, is_rehearsal: self.target.is_ours });
+        look.through = Some(Through::Comparison { scope, staged, is_rehearsal: self.target.is_rehearsal() });
         let query = format!(
             "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = {} \
              AND table_name = '{PLACED}';\n",

@@ -133,12 +133,12 @@ impl Restore<'_> {
     /// An action that creates tables. `commands` is passed `--no-tablespaces` if the tablespaces could not be
     /// created, and in a rehearsal, where their directories belong to the machine's real server.
     fn creating(&self, action: Action, commands: impl Fn(&str) -> Vec<CommandLine>) -> Action {
-        let (option, is_ours) = ("--no-tablespaces", self.target.is_ours);
-        let fallback = self.files("tablespaces").next().filter(|_| !is_ours).map(|_| Fallback {
+        let (option, is_rehearsal) = ("--no-tablespaces", self.target.is_rehearsal());
+        let fallback = self.files("tablespaces").next().filter(|_| !is_rehearsal).map(|_| Fallback {
             without: Task::Tablespaces.id(&self.attachment.name),
             commands: commands(option),
         });
-        Action { fallback, operation: commands(if is_ours { option } else { "" }).into(), ..action }
+        Action { fallback, operation: commands(if is_rehearsal { option } else { "" }).into(), ..action }
     }
 
     /// Checks that the server responds and, unless replacing or resuming, that the databases do not exist.

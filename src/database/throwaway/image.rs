@@ -58,6 +58,11 @@ impl Image {
     }
 }
 
+/// The name of the container that the sandbox at `root` has for the server of `dump`.
+pub fn container_of(root: &str, dump: &str) -> String {
+    format!("lifeboat-{}", hex::encode(&blake3::hash(format!("{root}/{dump}").as_bytes()).as_bytes()[..8]))
+}
+
 impl Throwaway {
     /// The container in which the server runs, if it has one.
     pub fn container(&self) -> Option<Inside> {
@@ -65,8 +70,11 @@ impl Throwaway {
     }
 
     fn inside(&self, image: &Image) -> Inside {
-        let name = format!("lifeboat-{}", hex::encode(&blake3::hash(self.base().as_bytes()).as_bytes()[..8]));
-        Inside { runtime: image.runtime, name, account: Some(self.account.clone()) }
+        Inside {
+            runtime: image.runtime,
+            name: container_of(&self.root, &self.name),
+            account: Some(self.account.clone()),
+        }
     }
 
     pub(super) fn start_in(&self, image: &Image) -> Action {

@@ -32,6 +32,7 @@ use crate::sys::mounts;
 use crate::sys::process::boot_id;
 use crate::sys::target::{Target, TargetDir};
 use crate::system::action::{Action, Check, CommandLine, Operation, Place, Stage, TargetDisk};
+use crate::system::rebuild::inspect::Inspection;
 use crate::text::format::counted;
 
 /// Maximum failed files listed by name.
@@ -118,12 +119,25 @@ impl Shared<'_> {
                     directory.change_file(name, |old| rewrite.apply(old))?;
                 }
             }
+            Operation::Inspect(inspection) => self.inspect(step, inspection)?,
             Operation::RestoreFiles { target, include } => {
                 let files = Files { to: "/".into(), include: include.clone(), ..Files::default() };
                 self.restore_as(step, &files, target)?;
             }
         }
         Ok(Completion::Now)
+    }
+
+    fn inspect(&self, step: &Step, inspection: &Inspection) -> Result<(), StepError> {
+        let (runner, mut probed) = (self.outside(Some(step)), String::new());
+        for node in &inspection.nodes {
+            // One at a time: blkid stops at a device that holds nothing.
+            probed.push_str(&runner.run(&CommandLine::new(["blkid", "-p", "-o", "export", node]))?.text());
+        }
+        match inspection.faults(&probed).join("; ") {
+            faults if faults.is_empty() => Ok(()),
+            faults => Err(StepError::failed(format!("the machine would not start: {faults}"))),
+        }
     }
 
     /// Passes a step of a database to the executor that `database restore` uses too.
@@ -277,7 +291,7 @@ impl Shared<'_> {
         };
         lock(&self.attached).push(device.clone());
         // Some kernels do not scan partition tables themselves. Ignore errors: there may be no table yet.
-        let _ = runner.run(&CommandLine::new(["partx", "--update", "--", &device]));
+        let _ = runner.run(&CommandLine::new(["partx", "--add", "--", &device]));
         Ok(device)
     }
 

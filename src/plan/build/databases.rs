@@ -3,7 +3,7 @@
 //! On a running machine (`running-system`), every kind of dump is loaded into the machine's servers. A
 //! sandbox must not use those servers, so a temporary one is started for the run
 //! (`database::throwaway`), and file-based databases are restored below the root. A machine that is
-//! being rebuilt has no servers running, so only file-based databases are restored.
+//! being rebuilt starts its own servers below its root (`database::resident`).
 
 use std::path::Path;
 
@@ -13,6 +13,7 @@ use crate::browse::cat::cat;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::Reading;
 use crate::database::manifest::{self, Manifest};
+use crate::database::resident::Resident;
 use crate::database::restore::{Target, actions};
 use crate::database::throwaway::Throwaway;
 use crate::database::throwaway::image::Image;
@@ -55,9 +56,12 @@ pub fn steps(
     let mut steps = Vec::new();
     for dump in dumps.iter().filter(is_selected) {
         let server = server(component_context, dump, servers)?;
-        let target = match &server {
-            Some(server) => server.target(),
-            None => target(component_context, dump, replace)?,
+        let is_rebuilt = component_context.file.target.kind == TargetKind::BareMetal;
+        let resident = Resident::of(dump, component_context.root).filter(|_| is_rebuilt);
+        let target = match (&server, &resident) {
+            (Some(server), _) => server.target(),
+            (_, Some(resident)) => resident.target(),
+            _ => target(component_context, dump, replace)?,
         };
         let target =
             Target { snapshot: snapshot.id.short(), resumes, without: component.restored.clone(), ..target };
@@ -80,6 +84,8 @@ pub fn steps(
         if let Some(server) = server {
             made = server.around(made);
             servers.push(server);
+        } else if let Some(resident) = resident {
+            made = resident.around(made);
         }
         let optional: Vec<String> =
             made.iter().flat_map(|one| &one.fallback).map(|one| one.without.clone()).collect();
@@ -191,7 +197,7 @@ fn target(
     dump: &Attachment,
     replace: bool,
 ) -> Result<Target, PlanError> {
-    let target = Target { replace, ..Target::default() };
+    let target = Target { replace, path: component_context.component.file.clone(), ..Target::default() };
     let kind = component_context.file.target.kind;
     let path = dump.details.get("path").filter(|_| dump.engine().is_some_and(Engine::is_file));
     // Server dumps always go to this machine's own server, wherever files are restored.

@@ -8,8 +8,9 @@ use crate::plan::artefact::{Step, Work};
 use crate::plan::build::Context;
 use crate::plan::build::machine::Machine;
 use crate::plan::error::PlanError;
+use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
-use crate::system::coverage::{Fate, Scope};
+use crate::system::coverage::{Fate, SPARED, Scope, nested};
 
 /// The file systems that stay empty.
 #[derive(Debug, Default)]
@@ -19,10 +20,12 @@ pub struct Empty {
     pub missing: u64,
 }
 
-fn scope_of(context: &Context<'_>, snapshot: &Snapshot) -> Result<Scope, PlanError> {
-    let (_, left_out) =
-        context.indexed.read_directory(&root_of(snapshot)?).map_err(|error| at(b"", error))?;
-    Ok(Scope { sources: snapshot.source_paths(), rules: left_out.rules.unwrap_or_default() })
+/// What the backup that made `snapshot` was asked to take.
+pub fn scope_of(indexed: &IndexedRepository, snapshot: &Snapshot) -> Result<Scope, PlanError> {
+    let (_, left_out) = indexed.read_directory(&root_of(snapshot)?).map_err(|error| at(b"", error))?;
+    let spared = snapshot.attachments.iter().filter_map(|one| one.details.get(SPARED));
+    let spared = spared.flat_map(|all| all.lines()).map(str::to_owned).collect();
+    Ok(Scope { sources: snapshot.source_paths(), rules: left_out.rules.unwrap_or_default(), spared })
 }
 
 /// Also notes the missing ones in the step that restores `/`, which is then incomplete.
@@ -39,12 +42,12 @@ pub fn mark(
     for step in steps {
         let snapshot = snapshots.values().find(|snapshot| snapshot.id == step.snapshot);
         let (Work::Files(files), Some(snapshot)) = (&mut step.work, snapshot) else { continue };
-        let scope = scope_of(context, snapshot)?;
+        let scope = scope_of(context.indexed, snapshot)?;
         let is_moved = files.from.is_some() || files.to != "/";
         for (point, fate) in scope.fates(&state.storage) {
             let fate = match is_moved {
                 false => fate,
-                true if Path::new(&files.to) == Path::new(point) => Fate::Saved,
+                true if Path::new(&files.to) == Path::new(&point) => Fate::Saved,
                 true => continue,
             };
             fates.entry(point).and_modify(|best: &mut Fate| *best = fate.min(*best)).or_insert(fate);
@@ -54,7 +57,7 @@ pub fn mark(
         }
     }
     let (Some(whole), mut empty) = (whole, Empty::default()) else { return Ok(Empty::default()) };
-    for point in &machine.points {
+    for point in machine.points.iter().chain(&nested(&state.storage)) {
         let why = match fates.get(point.as_str()) {
             None | Some(Fate::Saved) => continue,
             Some(Fate::Excluded) => {

@@ -10,6 +10,7 @@ use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
 use crate::plan::forecast::{Estimate, Forecast, Objective, WarmUp};
 use crate::plan::look;
+use crate::plan::packages::install_command;
 use crate::plan::predict::{Load, estimate, method_of, nominal, play, total};
 use crate::restore::repository::RepositorySource;
 use crate::restore::source::{PackRef, Source as _};
@@ -63,7 +64,8 @@ pub fn forecast(
         total: whole,
         verdicts,
         space,
-        warnings: warnings(content, missing, &warm_up, context.file.is_compared),
+        warnings: warnings(content, &missing, &warm_up, context.file.is_compared),
+        uninstalled: missing,
         missing: 0,
         lost: Vec::new(),
         in_use: Vec::new(),
@@ -164,11 +166,12 @@ fn measure(context: &Context<'_>, files: &Files) -> Option<f64> {
     (bytes >= MEASURED_LEAST_BYTES).then(|| begun.elapsed().as_secs_f64() / nominal("files", load))
 }
 
-fn warnings(content: &Content, missing: Vec<String>, cold: &[WarmUp], is_compared: bool) -> Vec<String> {
+fn warnings(content: &Content, missing: &[String], cold: &[WarmUp], is_compared: bool) -> Vec<String> {
     let mut warnings: Vec<String> = missing
         .iter()
         .map(|name| format!("a step needs the program {name}, which is not installed"))
         .collect();
+    warnings.extend(install_command(missing).map(|command| format!("to install what is missing: {command}")));
     if !cold.is_empty() {
         warnings.push(format!(
             "{} in cold storage must be warmed up first; `lifeboat plan apply --warm-up` requests the \

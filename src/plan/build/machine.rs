@@ -62,7 +62,7 @@ pub fn stage_of(kind: &str) -> Option<Stage> {
 }
 
 /// The system state that `snapshot` captured, if any.
-fn state_of(
+pub fn state_of(
     indexed: &IndexedRepository,
     interrupt: &Interrupt,
     snapshot: &Snapshot,

@@ -3,7 +3,7 @@
 mod cluster;
 mod component;
 pub mod databases;
-mod filling;
+pub mod filling;
 pub mod forecast;
 pub mod graph;
 pub mod machine;
@@ -52,7 +52,7 @@ use crate::text::format::counted;
 /// The default number of concurrent steps.
 const PARALLEL: usize = 2;
 /// The mount point for a machine that is being rebuilt.
-const BARE_METAL_ROOT: &str = "/mnt/lifeboat";
+pub const BARE_METAL_ROOT: &str = "/mnt/lifeboat";
 /// A non-existent path. Files that commands read are sized by planning a restore to it.
 const NOWHERE: &str = "/.lifeboat-nowhere";
 
@@ -258,6 +258,9 @@ fn make(
     (machine, servers): (&Machine, &mut Vec<Throwaway>),
     others: &[Step],
 ) -> Result<Vec<Step>, PlanError> {
+    if let Some(action) = &component_context.component.action {
+        return Ok(vec![component_context.action(action.clone(), component_context.after.clone())]);
+    }
     match component_context.component.kind.as_str() {
         "files" => Ok(vec![component_context.files()]),
         "command" => Ok(vec![component_context.command()?]),

@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer, de::Error as _};
 use crate::restore::options::Sample;
 use crate::schema::values::{duration, list, size};
 use crate::sys::exact_path::ExactPath;
-use crate::system::action::DiskIdentity;
+use crate::system::action::{Action, DiskIdentity};
 
 /// The required value of a plan file's `schema` key.
 pub const SCHEMA: &str = "lifeboat.plan-file/1";
@@ -254,6 +254,12 @@ pub struct Component {
     /// For `databases`: those that an earlier rescue has restored. Not available in plan files.
     #[serde(skip)]
     pub restored: Vec<String>,
+    /// For `databases`: where a database that is a file goes. Not available in plan files.
+    #[serde(skip)]
+    pub file: Option<String>,
+    /// The one step of a component that a recovery has made itself. Not available in plan files.
+    #[serde(skip)]
+    pub action: Option<Action>,
     pub at: Option<String>,
     pub timeline: Option<u32>,
     pub map: BTreeMap<String, String>,

@@ -1,30 +1,19 @@
 //! The part of a new plan file that loads databases from their dumps.
 //!
 //! A backup copies a database server's files one by one while the server writes to them. Started from such a
-//! copy, a server may fail or silently lose data. A machine with dumps is therefore rebuilt with empty
-//! servers, and the dumps are loaded after it has booted.
+//! copy, a server may fail or silently lose data. A machine with dumps is therefore rebuilt without those files.
 
 use std::path::Path;
 
-use crate::plan::file::model::{Component, OnFailure, TargetKind, Words};
+use crate::database::resident::{self, Resident};
+use crate::plan::file::model::{Component, OnFailure, TargetKind};
 use crate::plan::file::render::{Table, quoted};
 use crate::plan::init::{Context, Draft};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
 use crate::repo::snapshot::engine::Engine;
+use crate::repo::wal::base::has_window;
 use crate::text::escape;
-
-/// Creates an empty cluster in the directory `$1`, which may already contain settings.
-const EMPTY_POSTGRES: &str = r#"data=$1
-PATH=$(printf '%s:' /usr/lib/postgresql/*/bin /usr/pgsql-*/bin)$PATH
-rm -rf -- "$data.new"
-install -d -m 0700 -o postgres -g postgres -- "$data" "$data.new"
-runuser -u postgres -- env PATH="$PATH" initdb --auth-local=peer --auth-host=scram-sha-256 -D "$data.new"
-for file in "$data.new"/*; do
-  [ -e "$data/${file##*/}" ] || mv -- "$file" "$data"
-done
-rm -r -- "$data.new"
-"#;
 
 fn dumps(snapshot: &Snapshot) -> Vec<&Attachment> {
     let is_dump = |one: &&Attachment| one.kind == KIND_DATABASE && one.fault.is_none();
@@ -41,7 +30,7 @@ pub fn are_all(context: &Context<'_>) -> bool {
 
 /// The data directory of the server that `dump` came from, if a file copy of it is unusable.
 fn directory(dump: &Attachment) -> Option<&str> {
-    let is_server = dump.engine().is_some_and(Engine::has_server);
+    let is_server = dump.engine().is_some_and(Engine::has_server) && !dump.details.contains_key("container");
     dump.details.get("data_directory").map(String::as_str).filter(|_| is_server)
 }
 
@@ -56,40 +45,47 @@ pub fn is_dumped(snapshot: &Snapshot, dir: &Path) -> bool {
     dumps(snapshot).into_iter().filter_map(directory).any(|own| Path::new(own) == dir)
 }
 
-/// Adds the database section of a bare-metal plan. Servers start empty; file-based databases are restored.
-fn rebuilt(context: &Context<'_>, dumps: &[&Attachment], draft: &mut Draft) {
-    let table = Table::Component("files".into());
-    draft.below(
-        &table,
-        "\nThe snapshot carries dumps of databases. Files that a server wrote to while they were copied may\n\
-         be torn, so its own are left out above, and it starts empty. When the machine has started:",
-    );
-    let (files, servers): (Vec<&Attachment>, Vec<&Attachment>) = dumps
-        .iter()
-        .copied()
-        .partition(|dump| dump.engine().is_some_and(Engine::is_file) && dump.details.contains_key("path"));
-    let after_files =
-        |kind: &str| Component { on_failure: Some(OnFailure::Continue), ..Component::new(kind, ["files"]) };
-    for (number, dump) in servers.iter().enumerate() {
-        let to = if dump.engine() == Some(Engine::PostgresBase) { " --to DIR" } else { "" };
-        draft.below(&table, &format!("  lifeboat database restore {} {}{to}", context.named, dump.name));
-        let Some(dir) = directory(dump) else { continue };
-        let option = format!("--datadir={dir}");
-        let words = match dump.engine() {
-            Some(Engine::Postgres) => vec!["sh", "-euc", EMPTY_POSTGRES, "sh", dir],
-            Some(Engine::Mysql) => vec!["mysqld", "--initialize-insecure", "--user=mysql", &option],
-            _ => vec!["mariadb-install-db", "--user=mysql", "--skip-test-db", &option],
-        };
-        let run = Some(Words(words.into_iter().map(str::to_owned).collect()));
-        let command = Component { run, inside: true, ..after_files("command") };
-        let table = draft.add(&format!("empty-server-{number}"), command);
-        draft.beside(&table, "kind", &format!("for {}", dump.name));
+/// Like `torn`, for a machine that is rebuilt.
+pub fn torn_in_rebuild(snapshot: &Snapshot) -> Vec<String> {
+    dumps(snapshot).into_iter().flat_map(resident::torn).collect()
+}
+
+/// Whether a rebuild loads `dump`. The others need programs that only run once the machine has started.
+pub fn is_loaded_in_rebuild(dump: &Attachment) -> bool {
+    let is_file = dump.engine().is_some_and(Engine::is_file) && dump.details.contains_key("path");
+    is_file || Resident::of(dump, "/").is_some()
+}
+
+/// The options with which `database restore` loads one of the others there.
+pub fn options_after_rebuild(dump: &Attachment) -> String {
+    match resident::directory(dump).filter(|_| dump.engine() == Some(Engine::PostgresBase)) {
+        _ if has_window(dump) => "--at latest --replace".into(),
+        Some(directory) => format!("--to {}", escape::shell(directory)),
+        None => "--replace".into(),
     }
-    if !files.is_empty() {
-        let only = files.iter().map(|dump| dump.name.clone()).collect();
-        let replacing = Component { only, method: Some("replace".into()), ..after_files("databases") };
-        let table = draft.add("databases", replacing);
-        draft.beside(&table, "kind", "files, each replaced by its dump");
+}
+
+/// Adds the database section of a bare-metal plan.
+fn rebuilt(context: &Context<'_>, dumps: &[&Attachment], draft: &mut Draft) {
+    let (now, later): (Vec<&Attachment>, Vec<&Attachment>) =
+        dumps.iter().partition(|dump| is_loaded_in_rebuild(dump));
+    let table = Table::Component("files".into());
+    if !later.is_empty() {
+        draft.below(&table, "\nThese databases are restored when the machine has started:");
+    }
+    for dump in later {
+        let (name, options) = (escape::shell(&dump.name), options_after_rebuild(dump));
+        draft.below(&table, &format!("  lifeboat database restore {} {name} {options}", context.named));
+    }
+    if !now.is_empty() {
+        let loading = Component {
+            only: now.iter().map(|dump| dump.name.clone()).collect(),
+            method: Some("replace".into()),
+            on_failure: Some(OnFailure::Continue),
+            ..Component::new("databases", ["files"])
+        };
+        let table = draft.add("databases", loading);
+        draft.beside(&table, "kind", "from their dumps, by the machine's own programs");
     }
 }
 
@@ -166,11 +162,12 @@ mod tests {
     }
 
     #[test]
-    fn a_rebuilt_server_starts_empty_rather_than_on_files_that_were_copied_from_under_it() {
+    fn a_rebuilt_server_starts_from_its_dump_rather_than_on_files_that_were_copied_from_under_it() {
         let attachments = vec![
             dump("main", "postgres", ("data_directory", "/var/lib/postgresql/15/main")),
             dump("web", "mariadb", ("data_directory", "/var/lib/mysql")),
             dump("cache", "redis", ("path", "/var/lib/redis/dump.rdb")),
+            dump("boxed", "postgres", ("container", "shop-db-1")),
         ];
         let time = [1_796_083_200, 0];
         let snapshot = serde_json::from_value(serde_json::json!({
@@ -190,9 +187,7 @@ mod tests {
         {
             assert!(exclude.iter().any(|one| one == pattern), "{exclude:?}");
         }
-        assert_eq!(file.component["databases"].only, ["cache"]);
-        let made: Vec<&str> = file.component.keys().map(String::as_str).collect();
-        assert_eq!(made, ["databases", "empty-server-0", "empty-server-1", "files"]);
-        assert!(text.contains("#   lifeboat database restore latest main\n"), "{text}");
+        assert_eq!(file.component["databases"].only, ["main", "web", "cache"]);
+        assert!(text.contains("#   lifeboat database restore latest boxed --replace\n"), "{text}");
     }
 }

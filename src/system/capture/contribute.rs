@@ -2,15 +2,38 @@
 
 use std::path::{Path, PathBuf};
 
+use serde::{Deserialize, Serialize};
+
 use crate::base::monitor::{Interrupt, Silent};
+use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::{
     AttachedFile, Attachment, ContributeError, Contributor, KIND_SYSTEM, Necessity, Sink,
 };
 use crate::sys::quote::printed;
 use crate::system::capture::{Options, capture};
-use crate::system::coverage::{Fate, Scope};
+use crate::system::coverage::{Fate, SPARED, Scope};
 use crate::system::model::storage::Storage;
 use crate::system::model::{DIRECTORY, FILE_NAME, Outcome, SCHEMA};
+
+/// The attachment's detail with the job's `BootWishes`, as JSON.
+const WISHES: &str = "boot";
+
+/// What a job asks of its machine when a drill has started it. The snapshot has it, for drills on other machines.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct BootWishes {
+    /// Scripts that must end with 0.
+    pub checks: Vec<String>,
+    /// Units whose failure is no finding.
+    pub may_fail: Vec<String>,
+}
+
+impl BootWishes {
+    pub fn of(snapshot: &Snapshot) -> Self {
+        let state = snapshot.attachments.iter().find(|one| one.kind == KIND_SYSTEM);
+        state.and_then(|one| serde_json::from_str(one.details.get(WISHES)?).ok()).unwrap_or_default()
+    }
+}
 
 /// Captures the system when it is called, and writes the document and the files to the snapshot.
 pub struct SystemContributor {
@@ -18,23 +41,35 @@ pub struct SystemContributor {
     scope: Scope,
     /// The directories of repositories.
     stores: Vec<PathBuf>,
+    wishes: BootWishes,
     interrupt: Interrupt,
 }
 
 impl SystemContributor {
-    pub fn new(options: Options, scope: Scope, stores: Vec<PathBuf>, interrupt: Interrupt) -> Self {
+    pub fn new(
+        options: Options,
+        scope: Scope,
+        stores: Vec<PathBuf>,
+        wishes: BootWishes,
+        interrupt: Interrupt,
+    ) -> Self {
         let stores = stores.iter().filter_map(|store| store.canonicalize().ok()).collect();
-        Self { options, scope, stores, interrupt }
+        Self { options, scope, stores, wishes, interrupt }
     }
 
-    /// Names the file systems that a backup of the whole machine lacks.
-    fn compare(&self, storage: &Storage, sink: &mut dyn Sink) {
+    /// Names the file systems that a backup of the whole machine lacks, and returns those that have nothing to save.
+    fn compare(&self, storage: &Storage, sink: &mut dyn Sink) -> Vec<String> {
+        let mut spared = Vec::new();
         for (point, fate) in self.scope.fates(storage) {
-            let (path, word) = (Path::new(point), printed(point));
+            let (path, word) = (Path::new(&point), printed(&point));
+            let is_empty = || path.read_dir().is_ok_and(|mut entries| entries.next().is_none());
             let (why, remedy) = match fate {
                 Fate::Saved | Fate::Excluded => continue,
                 // A file that is mounted by itself is saved with its directory.
-                Fate::Passed if path.is_file() || self.has_only_stores(path) => continue,
+                Fate::Passed if path.is_file() || is_empty() || self.has_only_stores(path) => {
+                    spared.push(point.clone());
+                    continue;
+                }
                 Fate::Passed => ("it is a file system of its own", "add it to the sources"),
                 Fate::Unmounted => ("fstab has it, but it is not mounted", "mount it"),
             };
@@ -42,6 +77,7 @@ impl SystemContributor {
                 "{word} is not saved, so a rebuilt machine would lack it: {why}; {remedy}, or leave it out with --exclude {word}"
             ));
         }
+        spared
     }
 
     /// True if `directory` has nothing but repositories, as a disk for backups does.
@@ -99,11 +135,15 @@ impl Contributor for SystemContributor {
             sink.lack("the disks were not captured, so the machine cannot be rebuilt from this snapshot");
         }
         if self.scope.is_whole() {
-            self.compare(&state.storage, sink);
+            let spared = self.compare(&state.storage, sink);
+            attachment.details.extend((!spared.is_empty()).then(|| (SPARED.to_owned(), spared.join("\n"))));
         }
         let document = state.to_json().map_err(|error| failed(error.to_string()))?;
         attachment.details.insert("os".to_owned(), state.host.os.title.clone());
         attachment.details.insert("host".to_owned(), state.host.name.clone());
+        let wishes =
+            serde_json::to_string(&self.wishes).ok().filter(|_| self.wishes != BootWishes::default());
+        attachment.details.extend(wishes.map(|text| (WISHES.to_owned(), text)));
         let mut put = |path: &str, role: &str, mut bytes: &[u8]| {
             let file =
                 AttachedFile { path: path.to_owned(), role: role.to_owned(), ..AttachedFile::default() };

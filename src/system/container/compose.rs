@@ -3,13 +3,17 @@
 //! The containers are asked, not the compose file: they show what is really mounted, with variables filled in and
 //! anonymous volumes included.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::repo::tree::live_servers::Family;
-use crate::system::container::{ContainerError, first};
-use crate::system::model::containers::Container;
+use crate::sys::mounts::Mounts;
+use crate::system::container::named::Named;
+use crate::system::container::record::{Backing, ProjectContributor, Record, SavedVolume, Top};
+use crate::system::container::{ContainerError, Runtime, first};
+use crate::system::model::containers::{Container, ContainerMount, Volume};
 
 /// The label that Docker Compose and podman-compose both give their containers, and the stem of the others.
 const PROJECT: &str = "com.docker.compose.project";
@@ -21,7 +25,10 @@ const WHOLE: [&str; 4] = ["/", "/var/lib/docker", "/var/lib/docker/containers", 
 const DEPTH_MAX: usize = 2;
 
 /// The containers of one project, running or not.
-pub struct Project(Vec<Container>);
+pub struct Project {
+    runtime: Runtime,
+    containers: Vec<Container>,
+}
 
 impl Project {
     /// The project with this name, or in this directory.
@@ -45,29 +52,116 @@ impl Project {
             let none = || format!("{} has no container of it", runtime.program());
             if found.is_empty() { Err(none()) } else { Ok(Some(found)) }
         });
-        found.map(|(_, containers)| Self(containers))
+        found.map(|(runtime, containers)| Self { runtime, containers })
     }
 
-    /// Everything to back up, sorted, without paths that lie below others.
-    pub fn paths(&self) -> Vec<PathBuf> {
-        let mounts = self
-            .0
+    /// Everything to back up, sorted and without paths that lie below others; and what to record of it. The servers in
+    /// the `dumped` containers have their data directories noted.
+    pub fn survey(
+        &self,
+        dumped: &[(String, Family)],
+    ) -> Result<(Vec<PathBuf>, ProjectContributor), ContainerError> {
+        let (mut record, mut warnings, mut lacks) = (self.record(dumped), Vec::new(), Vec::new());
+        let mounted = Mounts::of_system().unwrap_or_default();
+        for volume in self.volumes(&record.name).map_err(ContainerError)? {
+            let path = match volume.backing() {
+                Backing::Directory(directory) => Some(directory),
+                Backing::Elsewhere
+                    if !mounted.has(volume.path.as_ref()) && !has_entries(volume.path.as_ref()) =>
+                {
+                    lacks.push(format!(
+                        "{} is not saved: it is mounted only while a container uses it",
+                        record.title(&volume)
+                    ));
+                    None
+                }
+                Backing::Runtime | Backing::Elsewhere => Some(volume.path.as_str()),
+                Backing::Memory => None,
+            };
+            record.volumes.push(SavedVolume { top: path.map(|path| Top::of(path.as_ref())), volume });
+        }
+        let mut named = Named::default();
+        match &record.directory {
+            Some(directory) => record.compose_files.iter().for_each(|file| named.add(file, directory)),
+            None => warnings.push(format!(
+                "the compose file of {} is not on this machine, so it is not saved",
+                record.name
+            )),
+        }
+        if !named.unknown.is_empty() {
+            let unknown = Vec::from_iter(named.unknown).join(", ");
+            warnings.push(format!(
+                "the files that {unknown} names are not known; add any outside the project to `sources`"
+            ));
+        }
+        let binds = self
+            .containers
             .iter()
             .flat_map(|container| &container.mounts)
-            .filter_map(|mount| mount.path_outside.clone());
+            .filter(|mount| mount.kind != "volume");
+        let volumes = record.volumes.iter().filter_map(|saved| Some(saved.top.as_ref()?.path.clone()));
         let mut paths: Vec<PathBuf> =
-            self.0.iter().flat_map(own_files).chain(mounts.filter(|path| holds_data(path))).collect();
+            binds.filter_map(|mount| mount.path_outside.clone()).chain(volumes).chain(named.files).collect();
+        paths.retain(|path| holds_data(path));
+        paths.extend(self.containers.iter().flat_map(own_files));
         paths.sort();
         paths.dedup_by(|later, earlier| later.starts_with(earlier));
-        paths
+        Ok((paths, ProjectContributor { record, warnings, lacks }))
+    }
+
+    /// The record, still without volumes.
+    fn record(&self, dumped: &[(String, Family)]) -> Record {
+        let is_service =
+            |one: &&Container| one.labels.get("com.docker.compose.oneoff").is_none_or(|it| it != "True");
+        let mut containers: Vec<Container> = self.containers.iter().filter(is_service).cloned().collect();
+        containers.sort_by(|one, other| one.name.cmp(&other.name));
+        let mut all = containers.iter().chain(&self.containers);
+        let first = all.clone().find(|container| directory(container).is_some());
+        let files = |label| first.map(|container| listed(container, label)).unwrap_or_default();
+        let data =
+            |(name, family): &(String, Family)| Some((name.clone(), Top::of(&self.data_of(name, *family)?)));
+        Record {
+            name: all.find_map(|container| container.labels.get(PROJECT)).cloned().unwrap_or_default(),
+            runtime: self.runtime,
+            directory: first.and_then(directory),
+            compose_files: files("config_files"),
+            environment_files: files("environment_file"),
+            volumes: Vec::new(),
+            dumped: dumped.iter().filter_map(data).collect(),
+            containers,
+        }
+    }
+
+    /// The volumes that the containers have, and those that compose has made for the project `name`.
+    fn volumes(&self, name: &str) -> Result<Vec<Volume>, String> {
+        let filter = format!("label={PROJECT}={name}");
+        let own = self.runtime.ask(&["volume", "ls", "--quiet", "--filter", &filter])?.unwrap_or_default();
+        let used = self
+            .containers
+            .iter()
+            .flat_map(|container| &container.mounts)
+            .filter(|mount| mount.kind == "volume");
+        let names: BTreeSet<&str> =
+            used.map(|mount| mount.source.as_str()).chain(own.split_whitespace()).collect();
+        self.runtime.volumes(&Vec::from_iter(names))
     }
 
     /// The data directory of the server of `family` that runs in the container `name`.
-    pub fn data_of(&self, name: &str, family: Family) -> Option<PathBuf> {
-        let named = self.0.iter().filter(|container| container.name == name);
+    fn data_of(&self, name: &str, family: Family) -> Option<PathBuf> {
+        let named = self.containers.iter().filter(|container| container.name == name);
         let mounts = named.flat_map(|container| &container.mounts).filter(|mount| mount.is_writable);
-        let mut level: Vec<PathBuf> =
-            mounts.filter_map(|mount| mount.path_outside.clone()).filter(|path| holds_data(path)).collect();
+        let place = |mount: &ContainerMount| {
+            let volumes = if mount.kind == "volume" {
+                self.runtime.volumes(&[&mount.source]).ok()?
+            } else {
+                Vec::new()
+            };
+            match volumes.first().map(Volume::backing) {
+                Some(Backing::Directory(directory)) => Some(directory.into()),
+                _ => mount.path_outside.clone(),
+            }
+        };
+        let mut level: Vec<PathBuf> = mounts.filter_map(place).filter(|path| holds_data(path)).collect();
         for _ in 0..=DEPTH_MAX {
             let runs = |dir: &&PathBuf| {
                 let size_of = |name: &[u8]| Some(dir.join(str::from_utf8(name).ok()?).metadata().ok()?.len());
@@ -88,17 +182,28 @@ impl Project {
     }
 }
 
+/// The directory of a container's project, if this machine has it.
+fn directory(container: &Container) -> Option<PathBuf> {
+    let named = container.labels.get(&format!("{PROJECT}.working_dir")).map(PathBuf::from);
+    named.filter(|dir| dir.is_absolute() && dir.try_exists().unwrap_or(true))
+}
+
+/// The files in a label of `container`.
+fn listed(container: &Container, label: &str) -> Vec<PathBuf> {
+    let (dir, list) = (directory(container), container.labels.get(&format!("{PROJECT}.{label}")));
+    let named = dir.iter().zip(list).flat_map(|(dir, list)| list.split(',').map(|file| dir.join(file)));
+    // A file that was read from standard input, or from a temporary place, is named all the same.
+    named.filter(|file| file.is_file()).collect()
+}
+
 /// The directory of a container's project, its compose files and its file of variables.
 fn own_files(container: &Container) -> Vec<PathBuf> {
-    let label = |name: &str| container.labels.get(&format!("{PROJECT}.{name}"));
-    let Some(dir) = label("working_dir").map(PathBuf::from).filter(|dir| dir.is_absolute()) else {
-        return Vec::new();
-    };
-    let named =
-        ["config_files", "environment_file"].into_iter().filter_map(label).flat_map(|list| list.split(','));
-    // A file that was read from standard input, or from a temporary place, is named all the same.
-    let files: Vec<PathBuf> = named.map(|file| dir.join(file)).filter(|file| file.is_file()).collect();
-    files.into_iter().chain(holds_data(&dir).then_some(dir)).collect()
+    let files = ["config_files", "environment_file"].into_iter().flat_map(|label| listed(container, label));
+    files.chain(directory(container).filter(|dir| holds_data(dir))).collect()
+}
+
+fn has_entries(directory: &Path) -> bool {
+    directory.read_dir().is_ok_and(|mut entries| entries.next().is_some())
 }
 
 fn holds_data(path: &Path) -> bool {

@@ -24,6 +24,14 @@ const ENTER: &str = r#"own() { eval "v=\${$1-} f=\${$1_FILE-}"; [ -n "$v" ] || [
 [ -n "${MYSQL_PWD-}" ] || ! { own MARIADB_ROOT_PASSWORD || own MYSQL_ROOT_PASSWORD; } || export MYSQL_PWD="$v"
 exec "$@""#;
 
+/// Runs its arguments, without the options that pass on a variable which is not set.
+const ONLY_SET: &str = r#"for word; do
+  shift
+  case $word in --env=*=*) ;; --env=*) printenv "${word#--env=}" > /dev/null || continue ;; esac
+  set -- "$@" "$word"
+done
+exec "$@""#;
+
 /// The container in which a database's programs run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -84,6 +92,13 @@ impl Inside {
         let program = std::mem::replace(&mut inner.program, words.next().unwrap_or_default());
         inner.arguments = words.chain([program]).chain(inner.arguments).collect();
         inner
+    }
+
+    /// The words that precede all of `words_of_load`. Docker's client may be talking to podman, which refuses a
+    /// variable without a value.
+    pub fn before_load(&self) -> Vec<String> {
+        let words = ["sh", "-c", ONLY_SET, "sh"].map(str::to_owned);
+        if self.runtime == Runtime::Docker { words.into() } else { Vec::new() }
     }
 
     /// The words that precede a command of a load, which has `variables` and perhaps a password.

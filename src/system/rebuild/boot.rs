@@ -4,13 +4,15 @@
 //! those tools know what their release's boot loader needs. A UEFI boot loader is also installed at the
 //! removable path, which any firmware tries if it has no boot entry.
 
-use crate::system::action::{Action, Check, CommandLine, Operation, Place, Stage, disk};
+use crate::system::action::{Action, Check, CommandLine, Operation, Place, Stage, Stdin, disk};
 use crate::system::model::boot::{EfiEntry, Firmware, Loader};
 use crate::system::model::packages::PackageManager;
 use crate::system::model::storage::DeviceKind;
+use crate::system::model::storage::content::Content;
 use crate::system::rebuild::actions::ours;
 use crate::system::rebuild::error::RebuildError;
-use crate::system::rebuild::identity::step;
+use crate::system::rebuild::identity::{step, uuid_of};
+use crate::system::rebuild::inspect::Inspection;
 use crate::system::rebuild::request::Rebuild;
 use crate::system::rebuild::stack::Stack;
 
@@ -25,6 +27,19 @@ const SWAP_FILE: &str = r#"set -e; [ ! -e "$0" ] && [ -d "${0%/*}/" ] || exit 0
 umask 077; new=$0.lifeboat; rm -f "$new"; : > "$new"; chattr +C "$new" 2> /dev/null || true
 fallocate -l "$1" "$new" || head -c "$1" /dev/zero > "$new"
 mkswap "$new" > /dev/null; mv "$new" "$0""#;
+
+/// With `MODULES=dep`, the drivers would be those for the rescue system's loop device.
+const FOR_ANY_HARDWARE: &str = r#"file=/etc/initramfs-tools/conf.d/zz-lifeboat; trap 'rm -f "$file"' EXIT
+! grep -rqs '^MODULES=dep' /etc/initramfs-tools /usr/share/initramfs-tools/conf.d || echo MODULES=most > "$file"
+update-initramfs -u -k all"#;
+
+/// Writes `$2` for the device `$1` in the file `$0`. Unless udev runs, grub-mkconfig names the rescue system's device.
+const ROOT_BY_NAME: &str =
+    r#"for node in "$1" "$(readlink -f "$1")"; do sed -i "s|root=$node\\b|root=$2|" "$0"; done"#;
+
+/// Lets the key file `$1` open the container `$0`, whose passphrase is the input.
+const ADD_KEY: &str = r#"[ ! -f "$1" ] || cryptsetup open --test-passphrase --key-file="$1" "$0" 2> /dev/null < /dev/null ||
+cryptsetup luksAddKey --batch-mode --key-file=- "$0" "$1""#;
 
 pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
     let mut needs = rebuild.mounts.clone();
@@ -45,6 +60,9 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
         needs.push(action.id.clone());
         rebuild.actions.push(action);
     };
+    for (name, command) in maker.key_files() {
+        add(&format!("key-file:{name}"), &format!("let its key file open {name}"), vec![command]);
+    }
     if !stack.options.is_same_hardware {
         match maker.initramfs() {
             Some(command) => add("initramfs", "make the initial RAM disks for this hardware", vec![command]),
@@ -56,9 +74,13 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
         }
     }
     let loaders = &stack.state.boot.loaders;
+    let mut installed = Vec::new();
     for loader in loaders {
         match maker.loader(loader) {
-            Ok(steps) => steps.into_iter().for_each(|(id, title, commands)| add(&id, &title, commands)),
+            Ok(steps) => {
+                steps.into_iter().for_each(|(id, title, commands)| add(&id, &title, commands));
+                installed.push(loader);
+            }
             Err(warning) => rebuild.warnings.push(warning),
         }
     }
@@ -76,6 +98,15 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
         let command = maker.inside(&["sh", "-c", SWAP_FILE, &swap.name, &bytes]);
         add(&format!("swap:{}", swap.name), &format!("make the swap file {}", swap.name), vec![command]);
     }
+    let is_here = |loader: &&Loader| loader.platform.ends_with("efi") == has_variables;
+    if !installed.is_empty() && !stack.is_in_images() && !installed.iter().any(is_here) {
+        let (was, is) = if has_variables { ("BIOS", "UEFI") } else { ("UEFI", "BIOS") };
+        rebuild.warnings.push(format!(
+            "the machine started by {was}, and this rescue system by {is}: set the firmware to {was} before restarting"
+        ));
+    }
+    let inspect = Operation::Inspect(maker.inspection(installed.first().copied()));
+    rebuild.actions.push(step("inspect", "check what the next boot needs", inspect, &needs));
     Ok(())
 }
 
@@ -109,6 +140,56 @@ impl BootPlanner<'_> {
         CommandLine::new(words.iter().copied()).within(self.stack.root)
     }
 
+    /// `loader` is the one that starts the machine.
+    fn inspection(&self, loader: Option<&Loader>) -> Inspection {
+        let stack = self.stack;
+        let mut paths = Vec::new();
+        for device in stack.devices() {
+            match &device.kind {
+                DeviceKind::Volume(volume) => paths.push(format!("/dev/{}/{}", volume.group, volume.name)),
+                DeviceKind::Raid(raid) => {
+                    let own = raid
+                        .name
+                        .iter()
+                        .flat_map(|name| [name.as_str()].into_iter().chain(name.rsplit(':').next()));
+                    paths.extend(own.map(|name| format!("/dev/md/{name}")));
+                }
+                DeviceKind::Opened(_) => {}
+                _ => continue,
+            }
+            paths.push(stack.node(device));
+        }
+        let efi = loader.filter(|loader| loader.platform.ends_with("efi"));
+        Inspection {
+            root: stack.root.to_owned(),
+            nodes: stack.devices().map(|device| stack.node(device)).collect(),
+            paths,
+            grub: loader.filter(|loader| loader.name == "grub").map(|loader| self.grub_file(loader)),
+            efi: efi.map(|loader| loader.efi_directory.as_deref().unwrap_or(EFI_DIRECTORY).to_owned()),
+            has_loader: loader.is_some(),
+        }
+    }
+
+    /// A container that was made anew knows only the passphrase that was asked for.
+    fn key_files(&self) -> Vec<(&str, CommandLine)> {
+        let (stack, mut all) = (self.stack, Vec::new());
+        for entry in stack.storage().crypttab.iter().filter(|entry| entry.key_file.starts_with('/')) {
+            let is_new = |key: &&str| stack.is_rebuilt(key) && stack.storage().children(key).next().is_some();
+            let Some(device) =
+                entry.device.as_deref().filter(is_new).and_then(|key| stack.storage().device(key))
+            else {
+                continue;
+            };
+            if matches!(&device.content, Some(Content::Luks(luks)) if luks.header_file.is_none()) {
+                let file = format!("{}{}", stack.root, entry.key_file);
+                let command = CommandLine::new(["sh", "-c", ADD_KEY, &stack.node(device), &file]);
+                let stdin = Stdin::Secret(format!("luks-{}", entry.name));
+                all.push((entry.name.as_str(), CommandLine { stdin, ..command }));
+            }
+        }
+        all
+    }
+
     fn initramfs(&self) -> Option<CommandLine> {
         let captured = self.stack.state.boot.initramfs.as_ref().map(|initramfs| initramfs.tool.as_str());
         let usual = match self.stack.state.packages.manager {
@@ -118,6 +199,12 @@ impl BootPlanner<'_> {
             PackageManager::Unknown => None,
         };
         match captured.or(usual)? {
+            "initramfs-tools" if self.stack.is_in_images() => {
+                Some(self.inside(&["sh", "-c", FOR_ANY_HARDWARE]))
+            }
+            "dracut" if self.stack.is_in_images() => {
+                Some(self.inside(&["dracut", "--force", "--regenerate-all", "--no-hostonly"]))
+            }
             "initramfs-tools" => Some(self.inside(&["update-initramfs", "-u", "-k", "all"])),
             "dracut" => Some(self.inside(&["dracut", "--force", "--regenerate-all"])),
             "mkinitcpio" => Some(self.inside(&["mkinitcpio", "-P"])),
@@ -174,16 +261,42 @@ impl BootPlanner<'_> {
         made
     }
 
+    fn grub_directory(&self) -> &'static str {
+        if self.is_rpm { "/boot/grub2" } else { "/boot/grub" }
+    }
+
+    fn grub_file(&self, loader: &Loader) -> String {
+        let own = loader.configuration.clone().filter(|path| path.starts_with("/boot/"));
+        own.unwrap_or_else(|| format!("{}/grub.cfg", self.grub_directory()))
+    }
+
+    /// The node of the root file system while it is rebuilt, and a name that its kernel will find it by.
+    fn root_names(&self) -> Option<(String, String)> {
+        let stack = self.stack;
+        let key = stack.storage().mounts.iter().rfind(|mount| mount.target == "/")?.device.as_deref()?;
+        let device = stack.storage().device(key)?;
+        if matches!(device.kind, DeviceKind::Volume(_) | DeviceKind::Opened(_)) {
+            return None;
+        }
+        let is_plain = |name: &&str| name.chars().all(|c| c.is_ascii_alphanumeric() || "=-_/.".contains(c));
+        let words = stack.state.boot.command_line.iter().flat_map(|line| line.split_whitespace());
+        let was = words.filter_map(|word| word.strip_prefix("root=")).next_back();
+        // A kernel without an initial RAM disk finds only a PARTUUID.
+        let was = was.filter(|name| name.starts_with("PARTUUID=")).filter(is_plain);
+        let name = was.map(str::to_owned).or_else(|| Some(format!("UUID={}", uuid_of(stack, key)?)))?;
+        Some((stack.node(device), name))
+    }
+
     /// Regenerates GRUB's configuration. Removes any `device.map`, which still refers to the old disks.
     fn grub_config(&self, loader: &Loader) -> Made {
-        let directory = if self.is_rpm { "/boot/grub2" } else { "/boot/grub" };
-        let usual = format!("{directory}/grub.cfg");
-        let config =
-            loader.configuration.as_deref().filter(|path| path.starts_with("/boot/")).unwrap_or(&usual);
+        let (directory, config) = (self.grub_directory(), &self.grub_file(loader));
         let make = self.inside(&[&self.grub("mkconfig"), "-o", config]);
         // The rescue system must not appear in the menu.
         let make = make.variable("GRUB_DISABLE_OS_PROBER", "true");
-        let commands = vec![self.inside(&["rm", "-f", &format!("{directory}/device.map")]), make];
+        let mut commands = vec![self.inside(&["rm", "-f", &format!("{directory}/device.map")]), make];
+        let renaming =
+            |(node, name): (String, String)| self.inside(&["sh", "-c", ROOT_BY_NAME, config, &node, &name]);
+        commands.extend(self.root_names().map(renaming));
         let id = format!("boot-loader:config:{}", loader.platform);
         (id, "write the boot loader's configuration".to_owned(), commands)
     }

@@ -356,6 +356,10 @@ fn mount(
     if let Some(subvolume) = subvolume {
         argv.extend(words(&["-o", &format!("subvol={subvolume}")]));
     }
+    if fs.fs_type == "xfs" {
+        // The original, which has the same UUID, may be mounted here.
+        argv.extend(words(&["-o", "nouuid"]));
+    }
     argv.extend([stack.node(device), place.clone()]);
     // A file system on several devices can be mounted from any of them.
     let mut from = vec![stack.node(device)];

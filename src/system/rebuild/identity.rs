@@ -102,7 +102,7 @@ fn names_hardware(source: &str) -> bool {
             && !is_volume(source))
 }
 
-fn uuid_of<'a>(stack: &Stack<'a>, key: &str) -> Option<&'a str> {
+pub(super) fn uuid_of<'a>(stack: &Stack<'a>, key: &str) -> Option<&'a str> {
     match stack.storage().device(key)?.content.as_ref()? {
         Content::FileSystem(fs) => fs.uuid.as_deref(),
         Content::Swap(swap) => swap.uuid.as_deref(),

@@ -86,6 +86,10 @@ fn array(stack: &Stack<'_>, device: &Device, raid: &Raid) -> Result<[Action; 2],
         option("layout", &layout_option(device, layout)?);
     }
     option("bitmap", raid.bitmap.as_deref().filter(|bitmap| *bitmap == "internal").unwrap_or("none"));
+    if stack.is_in_images() && raid.level == "raid1" {
+        // Copying one empty image to the other would fill it.
+        argv.push("--assume-clean".into());
+    }
     let mut needs = Vec::new();
     let mut slots = vec!["missing".to_owned(); raid.devices as usize];
     let mut spares = Vec::new();

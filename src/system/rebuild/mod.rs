@@ -18,6 +18,7 @@ pub mod converge;
 pub mod error;
 mod file_systems;
 mod identity;
+pub mod inspect;
 mod layers;
 mod layout;
 mod lvm;

@@ -46,6 +46,8 @@ fn partition(
         CommandLine::new(["wipefs", "--quiet", "--all", "--force", &node]),
         sfdisk.reads(script(stack, device, table, mapped)?),
         CommandLine::new(["partx", "--update", &node]),
+        // That stops at a gap in the numbers, as before logical partitions. This fails for those that are there.
+        CommandLine::new(["partx", "--add", &node]).accepts(&[1]),
         CommandLine::new(["sh", "-c", SETTLE]),
     ];
     let name = &mapped.to.name;

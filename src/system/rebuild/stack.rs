@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::system::action::{disk, partition};
+use crate::system::action::{Place, disk, partition};
 use crate::system::model::SystemState;
 use crate::system::model::storage::content::Content;
 use crate::system::model::storage::{Device, DeviceKind, Storage};
@@ -68,6 +68,11 @@ impl<'a> Stack<'a> {
     /// True if the device `key` is rebuilt.
     pub fn is_rebuilt(&self, key: &str) -> bool {
         self.kept.contains(key)
+    }
+
+    /// True if the machine will run on other hardware than that which rebuilds it.
+    pub fn is_in_images(&self) -> bool {
+        self.mapping.values().all(|mapped| matches!(mapped.to.place, Place::Image { .. }))
     }
 
     pub fn size(&self, key: &str) -> u64 {

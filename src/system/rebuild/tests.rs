@@ -161,7 +161,7 @@ fn everything_is_made_in_the_order_in_which_it_rests_on_each_other() {
         "pvcreate --yes --force --force --uuid=pv-1 --norestorefile /dev/mapper/crypt",
         "lvcreate --yes --wipesignatures y --name root --size 6291456000b vg-0",
         "mkfs.ext4 -q -F -U 2007 /dev/mapper/vg--0-root",
-        "mount -t xfs /dev/mapper/vg--0-home /mnt/new/home",
+        "mount -t xfs -o nouuid /dev/mapper/vg--0-home /mnt/new/home",
     ] {
         assert!(lines.iter().any(|line| line == expected), "{expected}\n{}", lines.join("\n"));
     }

@@ -104,8 +104,10 @@ pub fn work(args: &Args, context: &Context, job: Option<Job<'_>>) -> Result<spec
     Ok(spec::Work {
         options: options(args, context, job, source)?,
         project: settings.and_then(project),
+        project_record: None,
         dumps: Vec::new(),
         system: system(args, settings)?,
+        boot: settings.map(JobSettings::boot_wishes).unwrap_or_default(),
         freeze: job.and_then(|(name, job)| Some(freeze_spec(name, job.freeze.as_ref()?))),
         volumes: settings.and_then(|job| job.snapshot.as_ref()).map(method),
         all_dumps: all.filter_map(|one| Some((one.engine()?, one.host.clone()))).collect(),
@@ -113,11 +115,12 @@ pub fn work(args: &Args, context: &Context, job: Option<Job<'_>>) -> Result<spec
 }
 
 fn project(job: &JobSettings) -> Option<spec::ProjectSpec> {
-    // The files of a server are left out only if the dump has all that is in them.
+    // The files of a server are left out only if the dump has all that is in them, and no snapshot is made without it.
     let whole = job
         .database
         .iter()
-        .filter(|one| one.databases.is_empty() && one.exclude.is_empty() && one.host.is_none());
+        .filter(|one| one.databases.is_empty() && one.exclude.is_empty() && one.host.is_none())
+        .filter(|one| one.required != Some(false));
     let dumped = whole.filter_map(|one| Some((one.container.clone()?, Family::of_engine(one.engine()?)?)));
     Some(spec::ProjectSpec { name: job.compose.clone()?, dumped: dumped.collect() })
 }

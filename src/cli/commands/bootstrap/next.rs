@@ -7,7 +7,9 @@ use crate::cli::settings::model::Settings;
 use crate::cli::settings::needs::{Purpose, describe, needs};
 use crate::notify::model::SecretSource;
 use crate::repo::layout::host_for_key;
+use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::SnapshotList;
+use crate::rescue::disks::has_machine;
 use crate::text::escape::shell;
 
 /// Suggested restore directory, so that files the new machine needs to run are not overwritten.
@@ -34,7 +36,16 @@ pub fn commands(
     let program =
         std::env::args_os().next().map_or("lifeboat".into(), |name| name.to_string_lossy().into_owned());
     let command = format!("{} rescue{names} --target {TARGET}{options}", shell(&program));
-    (vec![command], others.collect())
+    let mut commands = vec![command];
+    let is_lost = |one: &&Snapshot| host.is_some_and(|host| host_for_key(host) == host_for_key(&one.host));
+    if let Some(whole) = snapshot_list.snapshots.iter().filter(is_lost).rfind(|one| has_machine(one)) {
+        commands.push(format!(
+            "{} rescue {} --to-disk SERIAL{options}   # or this: the whole machine, on an empty disk",
+            shell(&program),
+            shell(&whole.host)
+        ));
+    }
+    (commands, others.collect())
 }
 
 /// Lists the configured secrets and files that this machine lacks, each with its purpose.

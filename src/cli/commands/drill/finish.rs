@@ -13,6 +13,7 @@ use crate::drill::{evidence, saved};
 use crate::notify::alarm::advice;
 use crate::notify::event::Outcome as EventOutcome;
 use crate::repo::open::Repository;
+use crate::rescue::disks::BOOT;
 use crate::rescue::record::{Finding, Rehearsal, Verdict};
 use crate::sys::process;
 use crate::text::escape;
@@ -44,10 +45,15 @@ pub fn record_and_notify(one: &Rehearsal, id: &str, of_repository: &Activity, co
     let text: String = one.findings.iter().take(FINDINGS_LISTED_MAX).map(line).collect();
     let status = one.verdict().kind().map_or(0, |kind| kind.exit_status());
     notifying::note(context, &activity, recorded, status, &text);
+    if let Some(boot) = &one.boot {
+        // A record of its own, which later drills of files alone leave as it is.
+        let (outcome, status) = if boot.sign.is_some() { (EventOutcome::Ok, 0) } else { (recorded, status) };
+        notifying::note(context, &Activity { kind: BOOT, ..activity.clone() }, outcome, status, &text);
+    }
     let command = match one.verdict() {
         Verdict::Passed => return notifying::tell(context, &activity, outcome, &text),
-        Verdict::Damage => "lifeboat check --read-data".to_owned(),
-        Verdict::ObjectiveMissed | Verdict::Partial => format!("lifeboat drill report {id}"),
+        Verdict::Damage if one.boot.is_none() => "lifeboat check --read-data".to_owned(),
+        _ => format!("lifeboat drill report {id}"),
     };
     notifying::tell(context, &activity, outcome, &advice(&text, &command));
 }

@@ -7,10 +7,10 @@ use crate::base::hex;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::choosing::follow_renames;
-use crate::cli::commands::drill::RunArgs;
 use crate::cli::commands::drill::finish::{begun, keep, record_and_notify};
 use crate::cli::commands::drill::fleet::Others;
 use crate::cli::commands::drill::show::objectives;
+use crate::cli::commands::drill::{RunArgs, boot};
 use crate::cli::commands::man::RESTORE_SCRIPT;
 use crate::cli::commands::plan::build::read;
 use crate::cli::commands::plan::operator::People;
@@ -214,6 +214,7 @@ fn scenario(args: &RunArgs) -> Vec<String> {
     let told = [
         (args.without_cache, "a new machine, without local index and state".to_owned()),
         (args.tool_less, "no Lifeboat, but Python, age and zstd".to_owned()),
+        (args.boot, "the machine is started from its backup".to_owned()),
         (args.random, "a snapshot chosen at random".to_owned()),
         (args.sample.is_some(), format!("{}% of the files", args.sample.unwrap_or_default())),
     ];
@@ -270,7 +271,7 @@ fn rehearse(
     let used = reduced(args, context, choice, &repository, scratch)?;
     let indexed: IndexedRepository = used.load_index()?;
     let opening_seconds = begun.elapsed().as_secs_f64();
-    let people = People::new(context.output, Vec::new());
+    let people = People::new(context.output, args.secret.clone());
     let (progress, host) = (context.output.progress(), notifying::host(context));
     let seed = u64::from_le_bytes(random_bytes());
     let sample = args.sample.map(|percent| Sample { per_million: (percent * 1e4) as u32, seed });
@@ -287,6 +288,13 @@ fn rehearse(
     };
     let (mut rehearsals, has_ended) = if args.tool_less {
         without_tool(&rehearsing, context, choice, &subjects).map(|rehearsals| (rehearsals, true))
+    } else if args.boot {
+        let snapshots = subjects.iter().map(|subject| match subject {
+            Subject::Snapshot(snapshot) => Ok(snapshot.as_ref()),
+            Subject::Plan(..) => Err(Failure::usage("--boot needs a host or a job, not a plan")),
+        });
+        let snapshots: Vec<&Snapshot> = snapshots.collect::<Result<_, _>>()?;
+        boot::rehearse(args, &rehearsing, context, &snapshots).map(|rehearsals| (rehearsals, true))
     } else {
         with_plans(&rehearsing, context, &subjects)
     }?;

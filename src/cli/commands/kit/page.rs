@@ -85,6 +85,15 @@ pub fn without_shares(manifest: &Manifest, archive: &str, key: &KitKey, context:
             ),
         },
     );
+    if context.settings().is_ok_and(|settings| settings.job.values().any(|job| job.is_whole_machine())) {
+        report.more(Body::Text(
+            "To get the whole machine back on an empty disk, do that in a rescue system, and go on with these \
+             instead. The first shows the serial number of the disk. Then restart."
+                .into(),
+        ));
+        let rescue = format!("{FOLDER}/{PROGRAM} rescue {} --to-disk SERIAL", shell(&manifest.host));
+        report.more(Body::Lines(vec!["lsblk -do NAME,SIZE,MODEL,SERIAL".into(), rescue]));
+    }
     let mut facts: Vec<(String, String)> = Vec::new();
     for url in &manifest.urls {
         facts.push(("Repository".to_owned(), url.clone()));

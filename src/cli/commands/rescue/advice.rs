@@ -113,6 +113,26 @@ pub fn next(
     Ok(())
 }
 
+/// Says what to do once a rebuilt machine has started.
+pub fn after_rebuild(drill: &Drill, before: Option<Timestamp>, context: &Context) {
+    let mut text = "start the machine from its new disks. There, `lifeboat setup` gives it a key, and resumes its backups".to_owned();
+    for job in &drill.rehearsals {
+        for finding in &job.findings {
+            let (id, options) = match (&finding.problem, job.snapshots.first()) {
+                (Problem::AfterBoot { snapshot, options }, _) => (snapshot, options.as_str()),
+                (_, Some(newest)) => (&newest.id, "--replace"),
+                _ => continue,
+            };
+            let Subject::Dump(name) = &finding.subject else { continue };
+            let options = options
+                .replace("--at latest", &format!("--at {}", shell(&before.map_or("latest".into(), exact))));
+            let line = format!("\n  lifeboat database restore {} {} {options}", id.short(), shell(name));
+            text.extend((!text.contains(&line)).then_some(line));
+        }
+    }
+    context.output.note(&text.replacen('\n', "; then restore what is missing:\n", 1));
+}
+
 /// The command that loads what `job` lacks of the dump `name`.
 fn loading(
     job: &Rehearsal,

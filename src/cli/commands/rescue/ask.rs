@@ -14,6 +14,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::locks;
 use crate::cli::missing_jobs::{Missing, is_named, missing};
+use crate::plan::build::BARE_METAL_ROOT;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::describe;
@@ -40,6 +41,8 @@ pub struct Asked {
     /// The requested hosts and jobs; empty means all.
     pub names: Vec<String>,
     pub target: PathBuf,
+    /// The disks of `--to-disk`.
+    pub disks: Vec<String>,
 }
 
 /// Prompts for anything missing from `args`. A resumed rescue (`begun`) keeps its answers and snapshots.
@@ -88,7 +91,7 @@ pub fn ask(
         let (names, target) = (rescue.names.clone(), rescue.target.clone());
         tell(&names, &snapshot_list);
         let missing = missing_of(&names, context, repository, &snapshot_list)?;
-        return Ok(Asked { snapshot_list, missing, names, target });
+        return Ok(Asked { snapshot_list, missing, names, target, disks: rescue.disks.clone() });
     }
     let newest = snapshot_list.newest_of_each(now);
     let there: BTreeSet<String> = newest.iter().map(|one| host_of(one)).collect();
@@ -97,7 +100,7 @@ pub fn ask(
             .hint("if they were deleted, see `lifeboat recover`"));
     }
     let mut names = args.names.clone();
-    if names.is_empty() && there.len() > 1 && args.target.is_none() {
+    if names.is_empty() && there.len() > 1 && args.target.is_none() && args.to_disk.is_empty() {
         names = which(&there);
     }
     let unknown = names.iter().find(|name| !newest.iter().any(|one| is_selected(name, one)));
@@ -108,7 +111,8 @@ pub fn ask(
     }
     let target = match &args.target {
         Some(target) => absolute(target),
-        None => place()?,
+        None if args.to_disk.is_empty() => place()?,
+        None => BARE_METAL_ROOT.into(),
     };
     root_of(&target)?;
     if target.components().any(|name| name == Component::ParentDir) {
@@ -126,6 +130,10 @@ pub fn ask(
         return Err(
             Failure::usage("a running system can replace one host only").hint(format!("name one of {hosts}"))
         );
+    }
+    if !args.to_disk.is_empty() && hosts.len() != 1 {
+        let hosts = hosts.into_iter().collect::<Vec<_>>().join(", ");
+        return Err(Failure::usage("--to-disk rebuilds one host").hint(format!("name one of {hosts}")));
     }
     let twins = newest.iter().filter(is_asked).filter(|one| one.twin.is_some()).map(|one| host_of(one));
     let twins: BTreeSet<String> = twins.collect();
@@ -145,7 +153,7 @@ pub fn ask(
     }
     tell(&names, &snapshot_list);
     let missing = missing_of(&names, context, repository, &snapshot_list)?;
-    Ok(Asked { snapshot_list, missing, names, target })
+    Ok(Asked { snapshot_list, missing, names, target, disks: args.to_disk.clone() })
 }
 
 /// A snapshot from after a mass change may hold what an intruder has encrypted.
@@ -225,7 +233,8 @@ fn place() -> Result<PathBuf, Failure> {
     match terminal::read_answer(prompt) {
         Ok(typed) if !typed.trim().is_empty() => Ok(absolute(Path::new(typed.trim()))),
         _ => Err(Failure::usage("say where to restore, with --target").hint(
-            "--target DIR takes an empty directory or a mounted disk; --target / is this running system",
+            "--target DIR takes an empty directory or a mounted disk; --target / is this running system; \
+             --to-disk SERIAL rebuilds the machine on a new disk",
         )),
     }
 }

@@ -1,7 +1,7 @@
 //! Plans a rescue and runs it, host by host.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -48,13 +48,14 @@ use crate::text::{escape, format};
 const ENDS_WITHIN: Duration = Duration::from_secs(10);
 
 /// Calls `act` with the context for building and running a rescue's plans.
-fn within<T>(
+pub fn within<T>(
     context: &Context,
     indexed: &IndexedRepository,
+    secrets: &[(String, PathBuf)],
     act: impl FnOnce(&rescue::context::Context<'_>) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     let (state_dir, host) = (context.state_dir()?, notifying::host(context));
-    let people = People::new(context.output, Vec::new());
+    let people = People::new(context.output, secrets.into());
     let progress = context.output.progress();
     let done = act(&rescue::context::Context {
         indexed,
@@ -91,6 +92,7 @@ pub fn begin(asked: &Asked) -> Rescue {
         began,
         names: asked.names.clone(),
         target: asked.target.clone(),
+        disks: asked.disks.clone(),
         until: asked
             .snapshot_list
             .newest_of_each(began)
@@ -129,6 +131,21 @@ pub fn end_session(rescue: &Rescue, state_dir: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
+/// The jobs that were asked for. Machines that share a host name are kept apart, because their paths may collide.
+pub fn by_host<'a>(
+    asked: &'a Asked,
+    context: &Context,
+    indexed: &IndexedRepository,
+) -> Result<BTreeMap<String, Vec<Job<'a>>>, Failure> {
+    let mut by_host: BTreeMap<String, Vec<Job<'_>>> = BTreeMap::new();
+    for job in jobs(&asked.snapshot_list, &reading(indexed, context.interrupt()?), SystemClock.now()) {
+        if asked.names.is_empty() || asked.names.iter().any(|name| is_selected(name, job.newest)) {
+            by_host.entry(host_of(job.newest)).or_default().push(job);
+        }
+    }
+    Ok(by_host)
+}
+
 /// Builds and shows a plan for each host. Fails if there is not enough space for all of them.
 pub fn prepare(
     asked: &mut Asked,
@@ -137,16 +154,10 @@ pub fn prepare(
     indexed: &IndexedRepository,
 ) -> Result<Vec<Host>, Failure> {
     let damaged = damaged::leave(asked, context, indexed)?;
-    // Machines that share a host name are restored separately, because their paths may collide.
-    let mut by_host: BTreeMap<String, Vec<Job<'_>>> = BTreeMap::new();
-    for job in jobs(&asked.snapshot_list, &reading(indexed, context.interrupt()?), SystemClock.now()) {
-        if asked.names.is_empty() || asked.names.iter().any(|name| is_selected(name, job.newest)) {
-            by_host.entry(host_of(job.newest)).or_default().push(job);
-        }
-    }
+    let mut by_host = by_host(asked, context, indexed)?;
     keep_apart(by_host.values_mut().flatten());
     let is_alone = by_host.len() == 1;
-    let mut hosts = within(context, indexed, |preparing| {
+    let mut hosts = within(context, indexed, &[], |preparing| {
         let prepare = |(name, mut jobs): (String, Vec<Job<'_>>)| {
             let root = if is_alone { asked.target.clone() } else { asked.target.join(host_for_key(&name)) };
             if rescue::file::has_system(&root) {
@@ -170,7 +181,7 @@ pub fn prepare(
     }
     damaged::note(&mut hosts, &damaged, asked);
     let plans: Vec<&Plan> = hosts.iter().filter_map(|host| host.plan.as_ref()).collect();
-    show::plan(&rescue.target, &hosts, &plans, context)?;
+    show::plan(&escape::path(&rescue.target), &hosts, &plans, context)?;
     if rescue.target != Path::new("/") {
         plans.iter().try_for_each(|plan| expect_servers(plan, asked, context, indexed))?;
     }
@@ -210,7 +221,7 @@ fn expect_servers(
 }
 
 /// Fails if any destination lacks the space that the plans need in total.
-fn expect_room(plans: &[&Plan]) -> Result<(), Failure> {
+pub fn expect_room(plans: &[&Plan]) -> Result<(), Failure> {
     for space in show::space(plans) {
         if !space.fits {
             let error = DrillError::Room { name: "the rescue".to_owned(), space };
@@ -234,7 +245,7 @@ pub fn execute(
     let mut is_begun = !is_new;
     for host in &mut hosts {
         let marks = used::begin(&host.jobs, &state_dir)?;
-        let carried = within(context, indexed, |carrying| {
+        let carried = within(context, indexed, &[], |carrying| {
             let mut begins = |loading: BTreeSet<Loading>| {
                 rescue.loading.extend(loading);
                 rescue.save(&state_dir)
@@ -261,19 +272,23 @@ pub fn execute(
             host.jobs.iter_mut().for_each(|job| job.rto_seconds = job.rto_seconds.max(all_seconds));
         }
     }
+    Ok(record(rescue, hosts, context, indexed))
+}
+
+pub fn record(rescue: &Rescue, hosts: Vec<Host>, context: &Context, indexed: &IndexedRepository) -> Drill {
     let mut rehearsals: Vec<Rehearsal> = hosts.into_iter().flat_map(|host| host.jobs).collect();
     for one in &mut rehearsals {
         let wanted = objectives(context, one.job.as_deref());
         one.rpo_wanted_seconds = wanted.rpo.map(|wanted| wanted.as_secs());
         one.rto_wanted_seconds = wanted.rto.map(|wanted| wanted.as_secs());
     }
-    Ok(Drill {
+    Drill {
         is_rescue: true,
         scenario: vec!["a real recovery".into()],
         rehearsals,
         ran_by: operator(None),
         ..begun(rescue.id.clone(), rescue.began, indexed.repository())
-    })
+    }
 }
 
 fn waits(plan: &Plan) -> Failure {

@@ -1,7 +1,6 @@
 //! Shows the plan of a rescue before it starts.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::time::Duration;
 
 use crate::base::time::Clock as _;
@@ -28,7 +27,7 @@ pub fn space(plans: &[&Plan]) -> Vec<Space> {
 }
 
 /// Prints the jobs with their age and size, what they overwrite, and the free space.
-pub fn plan(target: &Path, hosts: &[Host], plans: &[&Plan], context: &Context) -> Result<(), Failure> {
+pub fn plan(target: &str, hosts: &[Host], plans: &[&Plan], context: &Context) -> Result<(), Failure> {
     let output = &context.output;
     let overwrites: String = plans
         .iter()
@@ -50,7 +49,7 @@ pub fn plan(target: &Path, hosts: &[Host], plans: &[&Plan], context: &Context) -
         }
     }
     let mut text = table.render(output.width, output.style);
-    text.push_str(&format!("\ntarget    {}\n", escape::path(target)));
+    text.push_str(&format!("\ntarget    {}\n", escape::text(target)));
     for space in space(plans) {
         let (needed, free) = (format::size(space.needed_bytes), format::size(space.free_bytes));
         text.push_str(&format!("room      {needed} needed in {}, {free} free\n", escape::text(&space.place)));

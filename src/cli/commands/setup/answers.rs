@@ -8,14 +8,14 @@ use crate::base::role::Role;
 use crate::cli::asking::answer;
 use crate::cli::commands::setup::join::{self, Rights};
 use crate::cli::commands::setup::work::OwnKey;
-use crate::cli::commands::setup::{Args, bucket, servers};
+use crate::cli::commands::setup::{Args, bucket, machine, servers};
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::joining::Invitation;
 use crate::cli::secrets;
 use crate::cli::secrets::TRIES;
 use crate::cli::settings::HOOK_FILE;
-use crate::cli::settings::model::Settings;
+use crate::cli::settings::model::{JobSettings, Settings};
 use crate::schedule::calendar::{Calendar, EXPECTED};
 use crate::store::{check_url, directory_of};
 use crate::sys::file::absolute;
@@ -90,6 +90,8 @@ pub struct Answers {
     /// More lines for `[repository.main]`, from the file for joining.
     joined: String,
     sources: Vec<PathBuf>,
+    /// More lines for the job, if it saves the whole machine.
+    machine: String,
     recipients: Recipients,
     schedule: String,
     /// The job's tables for the database servers that are dumped.
@@ -105,13 +107,20 @@ impl Answers {
         context: &Context,
     ) -> Result<Self, Failure> {
         let person = Person { is_absent: args.yes, context };
-        let sources = if args.sources.is_empty() {
-            person.ask(None, "What to back up", &usual_sources(context), |typed| {
-                let (whole, parts) = (checked(&[typed.into()], context), paths(typed));
-                if whole.is_ok() || parts.is_empty() { whole } else { checked(&parts, context) }
-            })?
-        } else {
-            checked(&args.sources, context)?
+        let sources = match args.sources.as_slice() {
+            _ if args.whole_machine => None,
+            [] => {
+                let offer =
+                    if context.environment.is_root { ", or `machine` for the whole machine" } else { "" };
+                person.ask(None, &format!("What to back up{offer}"), &usual_sources(context), |typed| {
+                    if typed == "machine" {
+                        return Ok(None);
+                    }
+                    let (whole, parts) = (checked(&[typed.into()], context), paths(typed));
+                    if whole.is_ok() || parts.is_empty() { whole } else { checked(&parts, context) }.map(Some)
+                })?
+            }
+            named => Some(checked(named, context)?),
         };
         let url = match invitation {
             Some(invitation) => context.global.repo.clone().or(Some(invitation.url.clone())),
@@ -120,6 +129,11 @@ impl Answers {
         let question = "Where to: a directory on another disk, sftp://USER@HOST/PATH, or s3://BUCKET/PREFIX";
         let url = person.ask(url.as_deref(), question, "", |typed| address(typed, context))?;
         let url = bucket::with_shell_options(url);
+        let is_machine = sources.is_none();
+        let (sources, machine) = match sources {
+            Some(sources) => (sources, String::new()),
+            None => machine::job(&url, context)?,
+        };
         let question = "Who is notified of failures: a mail address, the URL of a webhook, or nobody";
         let mut recipients = person.ask(
             args.tell.as_deref().or(invitation.map(|_| "nobody")),
@@ -156,8 +170,10 @@ impl Answers {
             None => join::rights(&url, &key, context)?,
         };
         let joined = invitation.map(Invitation::settings).unwrap_or_default();
+        let args = &Args { dump_databases: args.dump_databases || is_machine && args.yes, ..args.clone() };
         let databases = servers::offer(args, "files", &sources, context)?;
-        Ok(Self { path: path.to_owned(), url, key, rights, joined, sources, recipients, schedule, databases })
+        let path = path.to_owned();
+        Ok(Self { path, url, key, rights, joined, sources, machine, recipients, schedule, databases })
     }
 
     /// A source on the same file system as the repository, if there is one.
@@ -190,7 +206,7 @@ impl Answers {
         let line = |role: Role, line: &'static str| if self.rights.role >= role { line } else { "" };
         let mut text = format!(
             "{MARK}; `lifeboat man lifeboat.toml` explains every key.\n\
-             {}[repository.main]\nurl = {}\n{} = {}\n{}\n[job.files]\nsources = [{}]\n{}",
+             {}[repository.main]\nurl = {}\n{} = {}\n{}\n[job.files]\nsources = [{}]\n{}{}",
             host.unwrap_or_default(),
             quoted(&self.url),
             match self.key {
@@ -200,6 +216,7 @@ impl Answers {
             path(self.key.path()),
             self.joined,
             sources.join(", "),
+            self.machine,
             line(Role::Maintainer, "retention = { keep_daily = 14, keep_weekly = 8, keep_monthly = 12 }\n"),
         );
         // Writing to a string cannot fail, here and below.
@@ -288,6 +305,7 @@ pub fn refuse_changes(args: &Args, path: &Path, context: &Context) -> Result<(),
     let runs = |when: &String| when == NEVER || jobs().any(|job| job.schedule.as_ref() == Some(when));
     let options = [
         ("PATH", sources.iter().all(|source| jobs().any(|job| job.sources.contains(source)))),
+        ("--whole-machine", !args.whole_machine || jobs().any(JobSettings::is_whole_machine)),
         ("--repo", context.global.repo.as_ref().is_none_or(has_repository)),
         ("--tell", args.tell.as_ref().is_none_or(tells)),
         ("--mail-server", args.mail_server.as_ref().is_none_or(has_server)),

@@ -44,7 +44,7 @@ impl Restore<'_> {
             let title = "create the roles that the server lacks";
             self.action(Task::Roles, title.into(), &[Task::Begin], vec![command])
         });
-        let spaces = self.files("tablespaces").next().filter(|_| !self.target.is_ours).map(|file| {
+        let spaces = self.files("tablespaces").next().filter(|_| !self.target.is_rehearsal()).map(|file| {
             let mut commands = Vec::new();
             if self.target.host.is_none() {
                 let account = self.target.run_as.as_deref().unwrap_or(COMMON);
@@ -60,7 +60,8 @@ impl Restore<'_> {
 
     /// Fails if existing roles differ from the dump. A rehearsal's server has no roles of its own.
     pub(super) fn postgres_kept(&self) -> Option<Action> {
-        let file = self.files("globals").next().filter(|_| !self.target.is_ours && !self.is_beside())?;
+        let file =
+            self.files("globals").next().filter(|_| !self.target.is_rehearsal() && !self.is_beside())?;
         let command = self.reading(file, self.on_server(&[KEPT_ROLES], &[KEPT]));
         let title = "give existing roles the rights and settings of the dump";
         Some(self.action(Task::RolesKept, title.into(), &[Task::Roles], vec![command]))

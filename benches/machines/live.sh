@@ -1,0 +1,18 @@
+# shellcheck shell=sh disable=SC2154
+# Run in the machine that is going to be lost: gives it data and services, and sets up its backups as its owner would.
+runuser -u postgres -- psql -q -v ON_ERROR_STOP=1 << END
+CREATE ROLE shop LOGIN PASSWORD 'of the shop';
+CREATE DATABASE shop OWNER shop;
+\c shop
+CREATE TABLE ledger AS SELECT n, md5((n + $seed)::text) AS what FROM generate_series(1, 20000) n;
+END
+head -c 5000000 /dev/urandom | tee /home/alice/letters > /srv/orders
+chown alice: /srv/orders
+printf '%s\n' '[Service]' 'ExecStart=/usr/bin/tail -f /srv/orders' StandardOutput=null '[Install]' \
+  WantedBy=multi-user.target > /etc/systemd/system/shop.service
+systemctl enable --now shop.service
+systemctl disable --now cron.service
+install lifeboat /usr/local/bin/
+echo 'a long passphrase for the kit' > kit.pass
+lifeboat setup --whole-machine --repo /run/work/repo --tell nobody --schedule never --kit kit.tar --new-passphrase-file kit.pass --yes
+sh describe.sh > before

@@ -1,0 +1,98 @@
+//! `drill --boot`: picks the hosts and saved disks that can be started, and what is checked inside.
+
+use std::collections::BTreeMap;
+
+use crate::base::time::Clock as _;
+use crate::cli::commands::drill::RunArgs;
+use crate::cli::context::Context;
+use crate::cli::exit::Failure;
+use crate::cli::notifying;
+use crate::drill::boot::{self, Limits, saved};
+use crate::drill::error::DrillError;
+use crate::drill::prepare::of_snapshot;
+use crate::drill::rehearse::execute;
+use crate::drill::scratch::release;
+use crate::plan::files::reading;
+use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::choose::{SnapshotList, host_of, series};
+use crate::rescue;
+use crate::rescue::disks::{BOOT, Original, has_machine};
+use crate::rescue::error::RescueError;
+use crate::rescue::jobs::{Job, jobs};
+use crate::rescue::record::{Rehearsal, Verdict};
+use crate::rescue::whole::name_of;
+use crate::sys::clock::SystemClock;
+use crate::system::capture::contribute::BootWishes;
+use crate::text::escape;
+
+/// Starts each machine and each set of disks that the jobs of `newest` have saved.
+pub fn rehearse(
+    args: &RunArgs,
+    rehearsing: &rescue::context::Context<'_>,
+    context: &Context,
+    newest: &[&Snapshot],
+) -> Result<Vec<Rehearsal>, Failure> {
+    let repository = rehearsing.indexed.repository();
+    let mut snapshot_list = SnapshotList::read(repository.client(), repository.keyring())?;
+    let is_chosen =
+        |one: &Snapshot| newest.iter().any(|new| series(new) == series(one) && one.time <= new.time);
+    snapshot_list.snapshots.retain(is_chosen);
+    let limits = Limits { memory_bytes: args.memory, time: args.boot_timeout };
+    let mut by_host: BTreeMap<String, Vec<Job<'_>>> = BTreeMap::new();
+    let (mut rehearsals, mut passed) = (Vec::new(), Vec::new());
+    for job in jobs(&snapshot_list, &reading(rehearsing.indexed, rehearsing.interrupt), SystemClock.now()) {
+        let (disks, number) = (saved::disks_of(rehearsing, job.newest), rehearsals.len());
+        if disks.is_empty() || has_machine(job.newest) {
+            by_host.entry(host_of(job.newest)).or_default().push(job);
+            continue;
+        }
+        let prepared = of_snapshot(rehearsing, job.newest, number)?;
+        prepared.expect_room()?;
+        let (mut rehearsal, _) = execute(rehearsing, prepared)?;
+        if rehearsal.verdict() < Verdict::Damage {
+            let place = rehearsing.scratch.join(format!("{number}-machine"));
+            saved::start(rehearsing, &disks, &limits, &place, &mut rehearsal)?;
+        }
+        release(rehearsal.target.as_ref());
+        rehearsals.push(rehearsal);
+    }
+    let is_alone = by_host.len() == 1 && rehearsals.is_empty();
+    for (name, jobs) in &by_host {
+        if !jobs.iter().flat_map(|job| &job.parts).any(has_machine) {
+            passed.extend(jobs.iter().map(|job| name_of(job.newest)));
+            continue;
+        }
+        let original = Original::find(rehearsing, name, jobs)?;
+        let place = rehearsing.scratch.join(rehearsals.len().to_string());
+        match boot::rehearse(rehearsing, &original, (&wishes(args, &original, context)?, &limits), &place) {
+            // What is wrong with one host must not keep the others from being drilled.
+            Err(error @ (DrillError::Room { .. } | DrillError::Rescue(RescueError::Unfit(_))))
+                if !is_alone =>
+            {
+                let mut jobs = original.host(rehearsing, "", None).jobs;
+                jobs.iter_mut().for_each(|job| job.find(Verdict::Partial, BOOT, name, error.to_string()));
+                rehearsals.extend(jobs);
+            }
+            result => rehearsals.extend(result?),
+        }
+        release(&place);
+    }
+    let passed = escape::text(&passed.join(", ")).into_owned();
+    if rehearsals.is_empty() {
+        return Err(Failure::usage(format!("there is nothing to boot in {passed}"))
+            .hint("that takes a backup of / with --system, or of a disk; see `lifeboat man rebuild`"));
+    } else if !passed.is_empty() {
+        context.output.warning(&format!("not drilled, because there is nothing to boot in them: {passed}"));
+    }
+    Ok(rehearsals)
+}
+
+/// What the job asks of the started machine: as it is configured now on its own host, or else as at its backup.
+fn wishes(args: &RunArgs, original: &Original<'_>, context: &Context) -> Result<BootWishes, Failure> {
+    let (snapshot, settings) = (original.snapshot, context.settings()?);
+    let job = snapshot.job.as_ref().and_then(|name| settings.job.get(name));
+    let job = job.filter(|job| job.host.clone().unwrap_or_else(|| notifying::host(context)) == snapshot.host);
+    let mut wishes = job.map_or_else(|| BootWishes::of(snapshot), |job| job.boot_wishes());
+    wishes.checks.extend(args.check.iter().cloned());
+    Ok(wishes)
+}

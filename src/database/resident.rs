@@ -1,0 +1,131 @@
+//! The database servers of a machine that is being rebuilt, which run below its root while their dumps are loaded.
+//!
+//! A backup copies a server's files one by one while it writes to them, so they are not restored. The machine's own
+//! programs make an empty server in their place, and start it with the machine's settings. It listens only on a
+//! socket that no other machine has, and neither archives nor replicates. It is stopped when the session ends.
+
+use crate::base::hex;
+use crate::database::restore::Target;
+use crate::repo::snapshot::attachment::Attachment;
+use crate::repo::snapshot::engine::Engine;
+use crate::system::action::task::{DumpTask, Task};
+use crate::system::action::{Action, CommandLine, Stage, Stdin};
+use crate::text::escape;
+
+const BEGIN: &str = include_str!("resident/begin.sh");
+const POSTGRES: &str = include_str!("resident/postgres.sh");
+const MYSQL: &str = include_str!("resident/mysql.sh");
+const STOP: &str = include_str!("resident/stop.sh");
+
+/// A new server has `root` already, so the dump's statement that creates it has no effect.
+const ROOT_LOGIN: &str = r#"
+sed -n 's/^CREATE USER IF NOT EXISTS \(.root.@.localhost. .*\)/ALTER USER \1/p' | "$1" --no-defaults -uroot -S "$2""#;
+
+/// What a dump of PostgreSQL records of its cluster, in the order in which `postgres.sh` takes it.
+pub const CLUSTER_FACTS: [&str; 5] = ["superuser", "template_encoding", "collate", "ctype", "data_checksums"];
+/// The detail with the directories of tablespaces, one on each line.
+pub const TABLESPACES: &str = "tablespace_directories";
+
+pub struct Resident<'a> {
+    dump: &'a Attachment,
+    engine: Engine,
+    data: &'a str,
+    root: &'a str,
+}
+
+/// The data directory of the server that `dump` came from, if that ran on the machine itself.
+pub fn directory(dump: &Attachment) -> Option<&str> {
+    let host = dump.details.get("host").map_or("localhost", String::as_str);
+    let is_here = host.starts_with('/') || ["localhost", "127.0.0.1", "::1"].contains(&host);
+    let directory = dump.details.get("data_directory").filter(|directory| directory.starts_with('/'))?;
+    (is_here && !dump.details.contains_key("container")).then_some(directory)
+}
+
+/// Patterns of the files that the server of `dump` was writing to. Its settings and certificates are not among them.
+pub fn torn(dump: &Attachment) -> Vec<String> {
+    let Some(data) = directory(dump).map(escape::glob) else { return Vec::new() };
+    let kept = ["*.conf", "conf.d", "*.crt", "*.key", "*.pem"].map(|pattern| format!("!{data}/{pattern}"));
+    let spaces = dump.details.get(TABLESPACES).into_iter().flat_map(|all| all.lines());
+    [format!("{data}/*")].into_iter().chain(kept).chain(spaces.map(escape::glob)).collect()
+}
+
+impl<'a> Resident<'a> {
+    /// The server of `dump`, in the machine below `root`.
+    pub fn of(dump: &'a Attachment, root: &'a str) -> Option<Self> {
+        let engine = dump.engine().filter(|engine| engine.has_server())?;
+        Some(Self { dump, engine, data: directory(dump)?, root })
+    }
+
+    /// Where it has its socket, as seen below the root. Several dumps of one server share it.
+    fn place(&self) -> String {
+        format!("/tmp/.lifeboat-{}", hex::encode(&blake3::hash(self.data.as_bytes()).as_bytes()[..6]))
+    }
+
+    fn detail(&self, name: &str) -> &'a str {
+        self.dump.details.get(name).map_or("", String::as_str)
+    }
+
+    pub fn target(&self) -> Target {
+        let (socket, port, user) = match (self.engine, self.detail(CLUSTER_FACTS[0])) {
+            (Engine::Postgres, "") => (self.place(), Some("5432"), "postgres"),
+            (Engine::Postgres, superuser) => (self.place(), Some("5432"), superuser),
+            _ => (format!("{}/socket", self.place()), None, "root"),
+        };
+        Target {
+            socket: Some(socket),
+            port: port.map(str::to_owned),
+            user: Some(user.to_owned()),
+            bin_dir: self.dump.details.get("bin_dir").cloned(),
+            replace: true,
+            is_ours: true,
+            is_lasting: true,
+            chroot: Some(self.root.to_owned()),
+            ..Target::default()
+        }
+    }
+
+    fn script(&self, parts: &[&str], words: &[&str]) -> CommandLine {
+        let lines = parts.iter().flat_map(|part| part.lines());
+        let script: Vec<&str> = lines.filter(|line| !line.trim_start().starts_with('#')).collect();
+        CommandLine::new(["sh", "-c", &script.join("\n"), "sh"].iter().chain(words).copied())
+            .within(self.root)
+    }
+
+    fn action(&self, task: Task, title: &str, command: CommandLine) -> Action {
+        let (name, id) = (self.dump.name.clone(), task.id(&self.dump.name));
+        Action {
+            dump: Some(DumpTask { name, task }),
+            ..Action::new(id, title, Stage::Databases, vec![command])
+        }
+    }
+
+    /// Puts the start of the server before `loading`, the actions that load its dump.
+    pub fn around(&self, mut loading: Vec<Action>) -> Vec<Action> {
+        let (place, version) = (self.place(), self.dump.version.as_deref().unwrap_or_default());
+        let mut words = vec![self.data, &place, self.detail("bin_dir"), version];
+        let (script, signal) = if self.engine == Engine::Postgres {
+            words.extend(CLUSTER_FACTS.map(|name| self.detail(name)));
+            (POSTGRES, "INT")
+        } else {
+            (MYSQL, "TERM")
+        };
+        let title = format!("start the machine's own server in {}, without a network", self.data);
+        let start = Action {
+            volatile: true,
+            release: vec![self.script(&[STOP], &[&place, signal])],
+            ..self.action(Task::Server, &title, self.script(&[BEGIN, script], &words))
+        };
+        if let Some(users) = self.dump.files.iter().find(|file| file.role == "globals" && script == MYSQL) {
+            let client = if self.engine == Engine::Mysql { "mysql" } else { "mariadb" };
+            let command = self.script(&[ROOT_LOGIN], &[client, &format!("{place}/socket")]);
+            let stdin = Stdin::Entry(format!("{}/{}", self.dump.path, users.path));
+            let login = self.action(Task::RolesKept, "give root its login", CommandLine { stdin, ..command });
+            loading.push(Action { after: loading.iter().map(|action| action.id.clone()).collect(), ..login });
+        }
+        loading
+            .iter_mut()
+            .filter(|one| one.needs.is_empty())
+            .for_each(|one| one.needs.push(start.id.clone()));
+        [start].into_iter().chain(loading).collect()
+    }
+}

@@ -1,0 +1,211 @@
+//! A virtual machine in QEMU, without any network, which is controlled through its monitor (QMP).
+//!
+//! Its first serial port is the console, and the second takes the report of the probe. Both go to files.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use crate::base::monitor::Interrupt;
+use crate::drill::error::DrillError;
+use crate::plan::look::find_program;
+use crate::plan::packages::UEFI_FIRMWARE;
+use crate::sys::child::Ending;
+use crate::sys::command::{Input, Invocation};
+use crate::sys::dialogue::Dialogue;
+use crate::sys::error::SysError;
+use crate::sys::file::{atomic_write, read_bounded};
+use crate::sys::process;
+
+const PROGRAM: &str = "qemu-system-x86_64";
+/// Files in the machine's directory.
+pub const CONSOLE: &str = "console.txt";
+pub const KEYBOARD: &str = "console.socket";
+pub const REPORT: &str = "report.txt";
+const SCREEN: &str = "screen.png";
+
+const SCREEN_MAX_BYTES: u64 = 2 << 20;
+const MEMORY_MIN_BYTES: u64 = 1 << 30;
+const PROCESSORS_MAX: usize = 4;
+/// The code of OVMF, as distributions install it. Its variables are in the same place, with `VARS` for `CODE`.
+const OVMF: [&str; 5] = [
+    "/usr/share/OVMF/OVMF_CODE_4M.fd",
+    "/usr/share/OVMF/OVMF_CODE.fd",
+    "/usr/share/edk2/ovmf/OVMF_CODE.fd",
+    "/usr/share/edk2/x64/OVMF_CODE.4m.fd",
+    "/usr/share/edk2/x64/OVMF_CODE.fd",
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Bus {
+    Virtio,
+    Sata,
+    Nvme,
+}
+
+#[derive(Clone, Debug)]
+pub struct Hardware {
+    /// Raw images, in the order in which the firmware tries them. The machine writes to them.
+    pub disks: Vec<(PathBuf, Bus)>,
+    pub is_uefi: bool,
+    pub memory_bytes: u64,
+}
+
+/// As much as the original had, but no more than half of what is free here.
+pub fn memory_for(original_bytes: u64) -> u64 {
+    let info = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
+    let free = info
+        .lines()
+        .find_map(|line| line.strip_prefix("MemAvailable:")?.split_whitespace().next()?.parse().ok());
+    original_bytes.min(free.unwrap_or(0u64) * 1024 / 2).max(MEMORY_MIN_BYTES)
+}
+
+fn firmware() -> Option<&'static str> {
+    OVMF.into_iter().find(|code| Path::new(code).exists())
+}
+
+impl Hardware {
+    /// What this machine lacks to run it.
+    pub fn uninstalled(&self) -> Vec<String> {
+        let programs = [PROGRAM, "setpriv"].into_iter().filter(|program| find_program(program).is_none());
+        programs
+            .chain((self.is_uefi && firmware().is_none()).then_some(UEFI_FIRMWARE))
+            .map(str::to_owned)
+            .collect()
+    }
+
+    fn words(&self, has_kvm: bool) -> Vec<String> {
+        // Without graphics, the BIOS and the boot loader write to the serial console as well.
+        let mut line = format!(
+            "{} -machine q35,graphics=off -m {}M -smp {} -device VGA -device virtio-rng-pci -qmp stdio -no-shutdown \
+             -chardev socket,id=console,path={KEYBOARD},server=on,wait=off,logfile={CONSOLE} -serial chardev:console \
+             -serial file:{REPORT}",
+            bare(has_kvm),
+            self.memory_bytes >> 20,
+            process::cpus().min(PROCESSORS_MAX),
+        );
+        if let Some(code) = firmware().filter(|_| self.is_uefi) {
+            line += &format!(" -drive if=pflash,format=raw,readonly=on,file={code}");
+            line +=
+                &format!(" -drive if=pflash,format=raw,snapshot=on,file={}", code.replace("CODE", "VARS"));
+        }
+        let mut words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
+        for (number, (image, bus)) in self.disks.iter().enumerate() {
+            let file = image.to_string_lossy().replace(',', ",,");
+            words.extend(["-drive".into(), format!("if=none,id=d{number},format=raw,cache=unsafe,discard=unmap,detect-zeroes=unmap,file={file}")]);
+            let device = match bus {
+                Bus::Virtio => "virtio-blk-pci".to_owned(),
+                Bus::Nvme => "nvme".to_owned(),
+                Bus::Sata => {
+                    words.extend(["-device".into(), format!("ahci,id=sata{number}")]);
+                    format!("ide-hd,bus=sata{number}.0")
+                }
+            };
+            words.extend([
+                "-device".into(),
+                format!("{device},drive=d{number},serial=drill{number},bootindex={number}"),
+            ]);
+        }
+        words
+    }
+}
+
+/// The options of a machine that has nothing but a processor.
+fn bare(has_kvm: bool) -> String {
+    let processor = if has_kvm { "-accel kvm -cpu host" } else { "-accel tcg -cpu max" };
+    format!("-no-user-config -nodefaults -nic none -display none {processor}")
+}
+
+/// QEMU with `words`, in the directory `place`. It ends when we do, even if we are killed.
+fn invocation(words: Vec<String>, place: &Path) -> Invocation {
+    let program = find_program(PROGRAM).unwrap_or(PROGRAM.into()).display().to_string();
+    let before = ["--pdeathsig".to_owned(), "KILL".to_owned(), program];
+    let mut invocation = Invocation::new("setpriv", before.into_iter().chain(words)).without_secrets();
+    invocation.environment.directory = Some(place.to_owned());
+    invocation.variable("TMPDIR", place)
+}
+
+/// /dev/kvm may exist and not work, as in some virtual machines. So a boot sector is run, which ends QEMU with 33.
+fn has_kvm(place: &Path) -> bool {
+    let mut sector = [0; 512];
+    sector[..7].copy_from_slice(b"\xb0\x10\xba\x01\x05\xee\xf4");
+    sector[510..].copy_from_slice(b"\x55\xaa");
+    let line = bare(true)
+        + " -m 64 -device isa-debug-exit,iobase=0x501,iosize=1 -drive file=sector,format=raw,if=virtio";
+    let trial =
+        invocation(line.split(' ').map(str::to_owned).collect(), place).within(Duration::from_secs(10));
+    Path::new("/dev/kvm").exists()
+        && atomic_write(&place.join("sector"), &sector).is_ok()
+        && trial.run(Input::Nothing, None).is_ok_and(|finished| finished.ending == Ending::Exited(33))
+}
+
+/// A running machine. Dropping it switches it off.
+pub struct Guest {
+    monitor: Dialogue,
+    place: PathBuf,
+    pub has_kvm: bool,
+}
+
+impl Guest {
+    pub fn start(hardware: &Hardware, place: &Path, interrupt: &Interrupt) -> Result<Self, DrillError> {
+        let has_kvm = has_kvm(place);
+        let monitor = Dialogue::start(&invocation(hardware.words(has_kvm), place), interrupt)?;
+        let mut guest = Self { monitor, place: place.to_owned(), has_kvm };
+        // If QEMU does not start, this has its reason.
+        guest.monitor.line().map_err(failed)?;
+        guest.ask("qmp_capabilities", json!({}))?;
+        Ok(guest)
+    }
+
+    /// The answer to a command; null if QEMU refuses it.
+    fn ask(&mut self, command: &str, arguments: Value) -> Result<Value, DrillError> {
+        self.monitor
+            .say(&format!("{}\n", json!({"execute": command, "arguments": arguments})))
+            .map_err(failed)?;
+        loop {
+            let mut answer: Value =
+                serde_json::from_str(&self.monitor.line().map_err(failed)?).unwrap_or_default();
+            if answer.get("return").or(answer.get("error")).is_some() {
+                return Ok(answer["return"].take());
+            }
+        }
+    }
+
+    /// `running`, `shutdown`, or `io-error` if there is no room for what the machine writes.
+    pub fn state(&mut self) -> Result<String, DrillError> {
+        Ok(self.ask("query-status", json!({}))?["status"].as_str().unwrap_or_default().to_owned())
+    }
+
+    pub fn press_power_button(&mut self) -> Result<(), DrillError> {
+        self.ask("system_powerdown", json!({})).map(drop)
+    }
+
+    /// The screen as a PNG; `None` from a QEMU before 7.1.
+    pub fn screen(&mut self) -> Result<Option<Vec<u8>>, DrillError> {
+        self.ask("screendump", json!({"filename": SCREEN, "format": "png"}))?;
+        Ok(read_bounded(&self.place.join(SCREEN), SCREEN_MAX_BYTES).ok())
+    }
+}
+
+fn failed(error: io::Error) -> DrillError {
+    SysError::new("run", PROGRAM.as_bytes(), error).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_machine_has_its_images_and_nothing_else_of_this_one() {
+        let disks = vec![("/a,b/0".into(), Bus::Sata), ("/c d/1".into(), Bus::Virtio)];
+        let words = Hardware { disks, is_uefi: false, memory_bytes: 1 << 30 }.words(false);
+        assert!(
+            words.join(" ").contains("-nodefaults -nic none")
+                && !words.iter().any(|word| word.contains("net"))
+        );
+        let files: Vec<&str> = words.iter().filter_map(|word| Some(word.split_once(",file=")?.1)).collect();
+        assert_eq!(files, ["/a,,b/0", "/c d/1"]);
+    }
+}

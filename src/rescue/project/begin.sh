@@ -1,0 +1,74 @@
+# shellcheck shell=sh disable=SC2016
+# The steps that bring a compose project up with the runtime $1. The further arguments call one of them.
+set -eu
+runtime=$1
+shift
+fail() { printf '%s\n' "$*" >&2; exit 1; }
+within() { cd -- "$1" && shift && "$@"; }
+
+# volume NAME PLACE OPTION...: creates it unless it exists, and makes sure that it has its files in PLACE.
+volume() {
+  name=$1 place=$2
+  shift 2
+  "$runtime" volume inspect "$name" > /dev/null 2>&1 || {
+    case $* in *"--opt=device=$place"*) [ -z "$place" ] || mkdir -p -- "$place" ;; esac
+    "$runtime" volume create "$@" "$name" > /dev/null
+  }
+  has=$("$runtime" volume inspect --format '{{with .Options}}{{index . "device"}}{{end}}' "$name")
+  [ -n "$has" ] || has=$("$runtime" volume inspect --format '{{.Mountpoint}}' "$name")
+  [ -z "$place" ] || [ "$(readlink -m -- "$has")" = "$(readlink -m -- "$place")" ] ||
+    fail "the volume $name has its files in $has, not in $place; remove it if it is empty, and repeat this"
+}
+
+# own DIRECTORY OWNER MODE
+own() { mkdir -p -- "$1" && chown -- "$2" "$1" && chmod -- "$3" "$1"; }
+
+# first_mount CONTAINER...: podman gives a volume another owner when it first mounts it.
+first_mount() {
+  "$runtime" version 2> /dev/null | grep -qi podman && command -v podman > /dev/null || return 0
+  for name; do
+    if podman init "$name" > /dev/null 2>&1; then podman stop --time 0 "$name" > /dev/null; fi
+  done
+}
+
+# hand_over VOLUME PLACE CONTAINER TARGET: moves the files into the volume that the container has at TARGET.
+hand_over() {
+  new=$("$runtime" inspect --format '{{range .Mounts}}{{println .Destination .Source}}{{end}}' "$3" |
+    while IFS= read -r line; do case $line in "$4 /"*) printf %s "${line#"$4 "}" ;; esac; done)
+  case $new in */_data) ;; *) fail "the new container $3 has no volume at $4; its files are in the volume $1" ;; esac
+  [ "$new" != "$2" ] || return 0
+  rm -rf -- "$new"
+  mv -- "$2" "$new"
+  mkdir -- "$2"
+  "$runtime" volume rm "$1" > /dev/null
+}
+
+# serve CONTAINER ENGINE: at their first start, the usual images run a server without TCP for a while, and stop it again.
+serve() {
+  "$runtime" start "$1" > /dev/null
+  case $2 in
+    postgres) ask='pg_isready -q' ;;
+    mysql | mariadb) ask='"$(command -v mariadb-admin || command -v mysqladmin)" ping' ;;
+    *) return 0 ;;
+  esac
+  is_final='read -r first < /proc/1/comm; case $first in postgres | postmaster | mysqld | mariadbd) ;; *) false ;; esac'
+  end=$(($(date +%s) + 300)) answers=0
+  until "$runtime" exec "$1" sh -c "{ $is_final && $ask; } || $ask -h 127.0.0.1" > /dev/null 2>&1 || [ "$answers" -gt 30 ]; do
+    expect_running "$1"
+    [ "$(date +%s)" -lt "$end" ] || fail "the server in $1 does not answer"
+    if "$runtime" exec "$1" sh -c "$ask" > /dev/null 2>&1; then answers=$((answers + 1)); else answers=0; fi
+    sleep 1
+  done
+}
+
+expect_running() {
+  case $("$runtime" inspect --format '{{.State.Status}} {{.RestartCount}} {{.State.ExitCode}}' "$1") in
+    running\ [01]\ * | "exited 0 0") ;;
+    *) fail "the container $1 does not stay up: $("$runtime" logs --tail 3 "$1" 2>&1 | tr '\n' ' ')" ;;
+  esac
+}
+
+stay_up() {
+  sleep 5
+  for name; do expect_running "$name"; done
+}

@@ -1,0 +1,114 @@
+//! A project that real compose has started is lost with its machine, and comes back running on another.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use crate::program::finish;
+use crate::skip::{are_there, has_root, skip};
+use crate::world::World;
+
+/// The service `web` does not stay up unless it sees all its data, so a start proves them.
+const SCRIPT: &str = r#"
+    mkdir shop outside photos
+    echo GREETING=hello > outside/web.env
+    cat > outside/more.yml <<END
+services:
+  db:
+    image: localhost/databases
+    command: [sh, /entry/postgres]
+    environment: [POSTGRES_USER=clerk]
+    network_mode: none
+    container_name: db
+    volumes: [rows:/var/lib/postgresql/data]
+volumes: {rows: {}}
+END
+    cat > shop/compose.yml <<END
+include: [../outside/more.yml]
+services:
+  web:
+    image: localhost/databases
+    command: [sh, -c, 'test \$\$GREETING = hello && { test -e /new/here || cat /pages/a /photos/a /uploads/a; } && exec sleep 900']
+    env_file: ../outside/web.env
+    network_mode: none
+    container_name: web
+    depends_on: [db]
+    volumes: [/pages, photos:/photos, uploads:/uploads, ./new:/new]
+volumes:
+  uploads: {}
+  photos: {driver_opts: {type: none, o: bind, device: $PWD/photos}}
+END
+    printf '%s\n' '[job.shop]' 'compose = "./shop"' 'database = [{ name = "db", engine = "postgres", container = "db" }]' > lifeboat.toml
+    export LIFEBOAT_CONFIG=$PWD/lifeboat.toml
+    pg() { $runtime exec db psql -XAtq -U clerk "$@"; }
+    spare() { $runtime run --rm --network none -v shop_spare:/spare localhost/databases sh -c "$1"; }
+    seen() {
+        pg -d shop -c 'TABLE orders'
+        $runtime exec web sh -c 'cat /pages/a /photos/a /uploads/a; ls -ldn /pages /uploads | cut -d " " -f 1,3,4'
+        spare 'cat /spare/a'
+    }
+
+    start old; mkdir shop/new; touch shop/new/here
+    docker-compose -f shop/compose.yml up -d
+    $runtime volume create --label com.docker.compose.project=shop shop_spare; spare 'echo spare > /spare/a'
+    $runtime exec web sh -c 'for one in pages photos uploads; do echo $one > /$one/a; done; chown 33:44 /pages /uploads; chmod 750 /uploads'
+    rm shop/new/here
+    for _ in $(seq 120); do pg -d postgres -c 'CREATE DATABASE shop' && break; sleep 1; done
+    pg -d shop -c 'CREATE TABLE orders AS SELECT generate_series(1, 50)'
+    seen > before
+    $runtime stop -t 0 web; ends 0 $LB backup shop --tag stopped
+    $LB ls latest --recursive | grep "^$PWD/photos/a\|photos/a"
+    $runtime start web; ends 0 $LB backup shop
+
+    ends 0 $LB drill; $LB drill show --format junit | grep project/start
+    test $($runtime ps -aq | wc -l) = 2
+    ends 0 $LB restore latest:$PWD/shop --in-place; grep 'anonymous volume at /pages of web' told
+
+    stop; rm -r old shop outside photos
+    start new
+    ends 0 $LB rescue --target / --confirm $(uname -n); cat told
+    seen | diff before -
+    test $($runtime volume ls -q | wc -l) = 5
+    # A repeated rescue leaves the running project alone, and so does compose.
+    ends 0 $LB rescue --target / --confirm $(uname -n)
+    docker-compose -f shop/compose.yml up -d
+    seen | diff before -
+
+    # A service that cannot start from its backup fails the drill.
+    mv photos/a photos/b; ends 0 $LB backup shop
+    ends 3 $LB drill; grep 'web does not stay up' told
+"#;
+
+fn play(runtime: &str) {
+    if !has_root() || !are_there(&["podman", "runc", "pg_ctlcluster", "mariadbd", "unshare"]) {
+        return;
+    }
+    let Some(tools) = std::env::var_os("LIFEBOAT_TEST_DOCKER").map(PathBuf::from) else {
+        return skip("LIFEBOAT_TEST_DOCKER does not name a directory with Docker and compose; see .ci/run");
+    };
+    let world = World::new();
+    let program = world.command(&[]);
+    let script = format!("{}\nset -x\n{SCRIPT}", include_str!("../support/compose.sh"));
+    let mut shell = Command::new("unshare");
+    shell.args(["--mount", "sh", "-c", &script]).current_dir(world.path("")).env_clear();
+    shell.envs(program.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    shell.env("LB", program.get_program()).env("PATH", "/usr/bin:/usr/sbin:/bin");
+    shell.env("IMAGE", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/container-image"));
+    shell.env("RUNTIME", runtime).env("TOOLS", tools);
+    let run = finish(shell);
+    assert_eq!(run.status, Some(0), "{}\n{}", run.stdout, run.stderr);
+}
+
+#[test]
+fn on_podman_a_project_comes_back_running_with_every_kind_of_volume() {
+    play("podman");
+}
+
+#[test]
+fn on_docker_too() {
+    play("docker");
+}
+
+#[test]
+fn through_the_docker_client_on_the_socket_of_podman_too() {
+    play("podman-socket");
+}
