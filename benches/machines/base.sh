@@ -27,9 +27,12 @@ if [ "$(cat "$1/packages" 2> /dev/null)" != "$packages" ]; then
   unshare --mount debootstrap --variant=minbase --include="$packages" "$codename" "$base" "$mirror" > "$1/debootstrap.log" ||
     { tail -20 "$1/debootstrap.log" >&2 && exit 1; }
   printf '%s\n' virtio_pci virtio_blk ext4 xfs btrfs raid1 dm_mod >> "$base/etc/initramfs-tools/modules"
-  chroot "$base" update-initramfs -u > /dev/null 2>&1
-  (cd "$base" && rm -rf var/cache/apt/* var/lib/apt/lists/* usr/share/{doc,locale,man,info}/* usr/lib/*/lib{LLVM,z3}* \
-    etc/systemd/system/timers.target.wants/*)
+  # Every byte is copied several times by an emulated processor.
+  (cd "$base" && rm -rf var/cache/apt/* var/lib/apt/lists/* usr/share/{doc,locale,man,info,i18n}/* usr/lib/*/{lib{LLVM,z3}*,gconv} \
+    usr/lib/{python3*,udev/hwdb*,postgresql/*/lib/bitcode} etc/systemd/system/timers.target.wants/* \
+    usr/lib/modules/*/kernel/{net,drivers/{net,infiniband,target,xen,hv},fs/{nfs*,smb,ceph,ocfs2,gfs2,f2fs},arch/x86/kvm})
+  # shellcheck disable=SC2016
+  chroot "$base" sh -c 'depmod "$(ls /lib/modules)" && update-initramfs -u' > /dev/null 2>&1
   echo "$packages" > "$1/packages"
 fi
 echo "$base"

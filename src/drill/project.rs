@@ -12,6 +12,7 @@ use crate::plan::file::model::{Component, OnFailure, PlanFile};
 use crate::plan::files::below;
 use crate::repo::snapshot::Snapshot;
 use crate::rescue::record::Rehearsal;
+use crate::sys::process;
 use crate::system::action::{Action, CommandLine, Stage};
 use crate::system::container::Runtime;
 use crate::system::container::record::{KIND, Record};
@@ -21,6 +22,11 @@ const START: &str = include_str!("project.sh");
 
 /// Adds the start of `record`, the project of `snapshot`, to the drill's `file`.
 pub fn add(file: &mut PlanFile, record: &Record, snapshot: &Snapshot, rehearsal: &mut Rehearsal) {
+    if !process::is_root() {
+        return rehearsal
+            .not_compared
+            .push(format!("the services of {}, which only root starts", record.name));
+    }
     let root = file.target.root.clone().unwrap_or_default();
     let servers =
         snapshot.attachments.iter().filter(|dump| dump.engine().is_some_and(|engine| !engine.is_file()));
@@ -58,7 +64,7 @@ pub fn add(file: &mut PlanFile, record: &Record, snapshot: &Snapshot, rehearsal:
         let mut words = vec!["start", &container.name, server.as_deref().unwrap_or_default()];
         words.extend(options.iter().map(String::as_str).chain([image.as_str()]));
         words.extend(container.entrypoint.iter().skip(1).chain(&container.command).map(String::as_str));
-        // Passed in the environment, where other users of this machine cannot read it.
+        // Passed as input, where other users of this machine cannot read it.
         let variables = container
             .environment
             .iter()

@@ -12,7 +12,8 @@ use crate::system::container::record::ProjectContributor;
 /// Returns what records the project in the snapshot.
 pub(super) fn add(spec: &ProjectSpec, options: &mut BackupOptions) -> Result<ProjectContributor, JobError> {
     let project = Project::find(&spec.name).map_err(JobError::Project)?;
-    let (mut added, contributor) = project.survey(&spec.dumped).map_err(JobError::Project)?;
+    let contributor = project.survey(&spec.dumped).map_err(JobError::Project)?;
+    let mut added = contributor.record.paths.clone();
     let dumped: Vec<&PathBuf> = contributor.record.dumped.iter().map(|(_, data)| &data.path).collect();
     let mut paths = if let Source::Paths(paths) = &options.source { paths.clone() } else { Vec::new() };
     added.retain(|path| !dumped.contains(&path) && !paths.contains(path));

@@ -14,7 +14,7 @@ use crate::plan::artefact::Plan;
 use crate::plan::build::filling::scope_of;
 use crate::plan::build::machine::state_of;
 use crate::plan::disks;
-use crate::plan::file::model::{Component, DiskFile, OnFailure, PlanFile, TargetKind};
+use crate::plan::file::model::{Component, DiskFile, DiskName, OnFailure, PlanFile, TargetKind};
 use crate::plan::forecast::Lost;
 use crate::plan::init::databases::{is_loaded_in_rebuild, torn_in_rebuild};
 use crate::repo::layout::host_for_key;
@@ -34,7 +34,7 @@ use crate::system::coverage::Fate;
 use crate::system::model::SystemState;
 use crate::system::model::storage::content::Content;
 use crate::system::model::storage::{Device, DeviceKind, Disk};
-use crate::system::rebuild::bare_metal::{NEVER_RESTORED, identity_of};
+use crate::system::rebuild::bare_metal::{NEVER_RESTORED, captured_disk, identity_of};
 
 /// The name of the check that the machine can start, and of the component that prepares it for that.
 pub const BOOT: &str = "boot";
@@ -102,7 +102,7 @@ impl<'a> Original<'a> {
         more: &[(String, Component)],
         mut programs: Vec<String>,
     ) -> Result<Host, RescueError> {
-        self.admit()?;
+        self.admit(disks)?;
         let target = disks.iter().map(|disk| disk.to.written()).collect::<Vec<_>>().join(", ");
         let mut file =
             PlanFile::new(format!("rescue-{}", host_for_key(self.name)), TargetKind::BareMetal, None);
@@ -131,19 +131,20 @@ impl<'a> Original<'a> {
     }
 
     /// Refuses what would fail, or harm this machine, only after the disks were overwritten.
-    fn admit(&self) -> Result<(), RescueError> {
+    fn admit(&self, disks: &[DiskFile]) -> Result<(), RescueError> {
         let was = self.state.host.architecture.as_str();
         let is_foreign = match was {
             "x86_64" => !cfg!(target_arch = "x86_64"),
             "aarch64" => !cfg!(target_arch = "aarch64"),
             _ => false,
         };
-        let why = match self.twins().as_slice() {
+        let why = match self.twins(disks).as_slice() {
             _ if !process::is_root() => "that needs root".to_owned(),
             _ if is_foreign => format!("its programs need a rescue system for {was}"),
             [] => return Ok(()),
             twins => format!(
-                "{} cannot exist twice, and this machine has that too; stop it, or use another machine",
+                "{} cannot exist twice, and this machine has that too; use another machine, or stop it (umount, vgchange -an, \
+                 cryptsetup close, mdadm --stop)",
                 twins.join(" and ")
             ),
         };
@@ -151,9 +152,16 @@ impl<'a> Original<'a> {
     }
 
     /// What the kernel knows by a name or UUID that the rebuilt machine will have too, as on the original itself.
-    fn twins(&self) -> Vec<String> {
-        let mut twins = Vec::new();
-        for device in &self.state.storage.devices {
+    fn twins(&self, disks: &[DiskFile]) -> Vec<String> {
+        let (storage, mut twins) = (&self.state.storage, Vec::new());
+        let replaced = disks.iter().filter_map(|disk| match &disk.from {
+            DiskName::Device(identity) => Some(&captured_disk(storage, identity).ok()?.key),
+            DiskName::Image(_) => None,
+        });
+        let replaced: Vec<&String> = replaced.collect();
+        let is_rebuilt =
+            |device: &&Device| storage.disks_below(&device.key).iter().any(|disk| replaced.contains(&disk));
+        for device in storage.devices.iter().filter(is_rebuilt) {
             let (what, sign) = match (&device.kind, &device.content) {
                 (DeviceKind::Volume(volume), _) => {
                     (format!("the volume group {}", volume.group), format!("/dev/{}", volume.group))

@@ -175,7 +175,7 @@ impl HostInput<'_> {
             let Some(job) = found.iter_mut().find(|job| job.uses(part.id)) else { continue };
             let record = project::read(context, part, job)?;
             record
-                .and_then(|record| Project::here(record, job))
+                .and_then(|record| Project::here(context, record, part, job))
                 .inspect(|project| project.add(&mut file, part, suffix));
         }
         Ok(context.plan_possible(file, found)?)

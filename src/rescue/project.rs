@@ -3,10 +3,13 @@
 //!
 //! An anonymous volume is restored under its old name, and its files are moved into the one that the new container gets.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::browse::cat::cat;
 use crate::browse::path::SnapPath;
+use crate::browse::reading::root_of;
+use crate::browse::walk::look_up;
 use crate::plan::file::model::{Component, PlanFile};
 use crate::plan::files::reading;
 use crate::repo::snapshot::Snapshot;
@@ -15,7 +18,7 @@ use crate::rescue::context::Context;
 use crate::rescue::error::RescueError;
 use crate::rescue::record::{Rehearsal, Verdict};
 use crate::restore::options::literal_pattern;
-use crate::sys::exact_path::ExactPath;
+use crate::sys::exact_path::{ExactPath, bytes_of};
 use crate::system::action::{Action, CommandLine, Stage};
 use crate::system::container::record::{Backing, DIRECTORY, FILE_NAME, KIND, Record, SavedVolume, Top};
 use crate::system::container::{Runtime, find};
@@ -57,13 +60,15 @@ pub struct Project {
     compose: Option<Vec<String>>,
     /// Where the files of each volume go, in the order of the record; `None` if they are not restored.
     places: Vec<Option<PathBuf>>,
+    /// The paths of the project that are restored from its snapshot.
+    saved: Vec<PathBuf>,
     /// Whether all containers that belong running do so.
     is_up: bool,
 }
 
 impl Project {
     /// Looks at this machine. What cannot be done here becomes a finding of `job`.
-    pub fn here(record: Record, job: &mut Rehearsal) -> Option<Self> {
+    pub fn here(context: &Context<'_>, record: Record, part: &Snapshot, job: &mut Rehearsal) -> Option<Self> {
         let name = job.name.clone();
         let mut tell = |what: &str, why: String| job.find(Verdict::Partial, KIND, what, why);
         let mut runtimes = [record.runtime].into_iter().chain(Runtime::ALL);
@@ -119,7 +124,17 @@ impl Project {
                 None
             }
         };
-        Some(Self { record, runtime, compose, places, is_up })
+        let (reading, sources) = (reading(context.indexed, context.interrupt), part.source_paths());
+        let is_saved = |path: &&PathBuf| {
+            let entry =
+                root_of(part).and_then(|root| look_up(&reading, &root, &SnapPath::parse(bytes_of(path))?));
+            sources.iter().any(|source| path.starts_with(source)) && entry.is_ok()
+        };
+        let tops = record.volumes.iter().filter_map(|saved| Some(&saved.top.as_ref()?.path));
+        let saved = BTreeSet::from_iter(record.paths.iter().chain(tops).filter(is_saved).cloned())
+            .into_iter()
+            .collect();
+        Some(Self { record, runtime, compose, places, saved, is_up })
     }
 
     /// Each volume that has files, with their old and their new place.
@@ -149,7 +164,7 @@ impl Project {
     /// Adds the project to `file`, in which the components of its snapshot `part` end with `suffix`.
     pub fn add(&self, file: &mut PlanFile, part: &Snapshot, suffix: &str) {
         let mut added = Vec::new();
-        let mut last = self.add_volumes(file, suffix, &mut added);
+        let mut last = self.add_files(file, suffix, &mut added);
         let (mut servers, mut fresh) = (Vec::new(), Vec::new());
         let (create, start) = (format!("containers{suffix}"), format!("servers{suffix}"));
         for (name, load) in file
@@ -217,45 +232,46 @@ impl Project {
         }
     }
 
-    /// Makes the volumes before the files are restored, and restores those apart that lie elsewhere now. Returns the
-    /// components after which all files are there.
-    fn add_volumes(
+    /// Makes the volumes, and then restores the project's files: by the numbers of their owners, which are those of the
+    /// containers, and each volume to where it is now. Returns the components after which all files are there.
+    fn add_files(
         &self,
         file: &mut PlanFile,
         suffix: &str,
         added: &mut Vec<(String, Component)>,
     ) -> Vec<String> {
-        let (volumes, own) = (format!("volumes{suffix}"), format!("files{suffix}"));
-        let mut files = file.component.get_mut(&own);
+        let (volumes, others) = (format!("volumes{suffix}"), format!("files{suffix}"));
+        let files = file.component.get_mut(&others);
         let before = files.as_ref().map(|files| files.needs.clone()).unwrap_or_default();
         let title = format!("create the volumes of {}", self.record.name);
         added.push((volumes.clone(), self.step("create", title, self.creating(), before)));
-        let mut last = vec![volumes.clone()];
-        let Some(files) = files.as_mut() else { return last };
-        let is_dumped =
-            |top: &Top| self.record.dumped.iter().any(|(_, data)| top.path.starts_with(&data.path));
-        for (number, (_, top, place)) in self
+        let Some(files) = files else { return vec![volumes] };
+        files.needs.push(volumes.clone());
+        let mut own = Component {
+            owners: Some("numeric".into()),
+            paths: self.saved.iter().cloned().map(ExactPath).collect(),
+            ..files.clone()
+        };
+        let mut last = vec![others];
+        let moved = self
             .moves()
-            .enumerate()
-            .filter(|(_, (_, top, place))| *place != Some(&top.path) && !is_dumped(top))
-        {
-            let Some(at) = files.paths.iter().position(|path| path.0 == top.path) else { continue };
-            // The files of the project's other places remain.
-            files.exclude.push(literal_pattern(&files.paths[at].0));
-            if files.paths.len() > 1 {
-                files.paths.remove(at);
-            }
+            .filter(|(_, top, place)| *place != Some(&top.path) && self.saved.contains(&top.path));
+        for (number, (_, top, place)) in moved.enumerate() {
+            own.exclude.push(literal_pattern(&top.path));
             let Some(place) = place else { continue };
             let (from, to) = (Some(ExactPath(top.path.clone())), Some(place.display().to_string()));
-            let name = format!("volume-{number}{suffix}");
-            added.push((
-                name.clone(),
-                Component { from, to, owners: Some("numeric".into()), ..Component::new("files", [&volumes]) },
-            ));
-            last.push(name);
+            last.push(format!("volume-{number}{suffix}"));
+            let volume =
+                Component { from, to, owners: own.owners.clone(), ..Component::new("files", [&volumes]) };
+            added.push((format!("volume-{number}{suffix}"), volume));
         }
-        files.needs.push(volumes);
-        last.push(own);
+        if files.paths.iter().all(|path| self.saved.contains(&path.0)) {
+            *files = own;
+        } else if !self.saved.is_empty() {
+            files.exclude.extend(self.saved.iter().map(literal_pattern));
+            last.push(format!("project-files{suffix}"));
+            added.push((format!("project-files{suffix}"), own));
+        }
         last
     }
 

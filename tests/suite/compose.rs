@@ -9,7 +9,7 @@ use crate::world::World;
 
 /// The service `web` does not stay up unless it sees all its data, so a start proves them.
 const SCRIPT: &str = r#"
-    mkdir shop outside photos
+    mkdir shop outside photos notes; echo notes > notes/a
     echo GREETING=hello > outside/web.env
     cat > outside/more.yml <<END
 services:
@@ -37,14 +37,14 @@ volumes:
   uploads: {}
   photos: {driver_opts: {type: none, o: bind, device: $PWD/photos}}
 END
-    printf '%s\n' '[job.shop]' 'compose = "./shop"' 'database = [{ name = "db", engine = "postgres", container = "db" }]' > lifeboat.toml
+    printf '%s\n' '[job.shop]' 'compose = "./shop"' "sources = ['$PWD/notes']" 'database = [{ name = "db", engine = "postgres", container = "db" }]' > lifeboat.toml
     export LIFEBOAT_CONFIG=$PWD/lifeboat.toml
     pg() { $runtime exec db psql -XAtq -U clerk "$@"; }
     spare() { $runtime run --rm --network none -v shop_spare:/spare localhost/databases sh -c "$1"; }
     seen() {
         pg -d shop -c 'TABLE orders'
         $runtime exec web sh -c 'cat /pages/a /photos/a /uploads/a; ls -ldn /pages /uploads | cut -d " " -f 1,3,4'
-        spare 'cat /spare/a'
+        spare 'cat /spare/a'; cat notes/a
     }
 
     start old; mkdir shop/new; touch shop/new/here
@@ -63,7 +63,7 @@ END
     test $($runtime ps -aq | wc -l) = 2
     ends 0 $LB restore latest:$PWD/shop --in-place; grep 'anonymous volume at /pages of web' told
 
-    stop; rm -r old shop outside photos
+    stop; rm -r old shop outside photos notes
     start new
     ends 0 $LB rescue --target / --confirm $(uname -n); cat told
     seen | diff before -

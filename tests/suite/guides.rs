@@ -80,6 +80,7 @@ fn every_setting_that_a_guide_names_exists() {
         "pg_",
         "archive_",
         "wal_level",
+        "env_file",
         "restore_command",
         "default_transaction_",
         "lc_",

@@ -126,6 +126,29 @@ fn database_servers_come_back_loaded_with_their_logins_and_tablespaces() {
     );
 }
 
+/// The disk's boot sector writes the text that follows it to the serial port, and halts.
+#[test]
+fn a_saved_disk_has_booted_only_if_it_comes_up() {
+    if !are_there(&["qemu-system-x86_64"]) {
+        return;
+    }
+    on_machine(
+        r"save() {
+            printf '\372\61\300\216\330\276\24\174\272\370\3\254\204\300\164\3\356\353\370\364%b\0' $1 |
+                dd of=$disk conv=notrunc,fsync status=none
+            ends 0 $LB backup $disk
+        }
+        truncate -s 2M old.img; attach old.img; save nothing
+        ends 3 $LB drill --boot; told 'none of its disks has a boot sector'
+        printf '\125\252' | dd of=$disk bs=1 seek=510 conv=notrunc status=none; save '\nKernel\040panic\040-\040not\040syncing\n'
+        ends 4 $LB drill --boot; told 'has not come up.*Kernel panic'; $LB status > told || :; test $(grep -c booted told) = 0
+        save '\nweb1\040login:'
+        ends 0 $LB drill --boot; told 'it asks for a login'
+        $LB drill report --format html | grep -q 'src=.data:image/png;base64,iVBOR'
+        $LB status --refresh > told || :; told booted",
+    );
+}
+
 #[test]
 fn a_file_system_of_the_kernel_is_saved_only_if_it_is_named() {
     let script = "mkdir -p source/terminals; mount -t devpts none source/terminals

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154
+# shellcheck shell=sh disable=SC2153,SC2154
 # A container runtime of the test's own, $RUNTIME, that real compose talks to. $TOOLS has Docker and compose.
 # `podman-socket` is podman behind Docker's client. Source this in a mount namespace of its own.
 set -eu

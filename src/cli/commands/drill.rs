@@ -30,7 +30,7 @@ use crate::cli::values::{parse_duration, parse_percent, parse_secret, parse_size
     "lifeboat drill": "Restore and compare the newest snapshot of every job, and sign the result.",
     "lifeboat drill web1 --rto 4h --rpo 24h": "Only the jobs of one host, measured against objectives.",
     "lifeboat drill --sample 5%": "Restore a part of the files, a different one each time: for every night.",
-    "lifeboat drill web1 --boot --check 'curl -f http://localhost/'":
+    "lifeboat drill web1 --boot --check pg_isready":
         "Rebuild web1 into an image, start it in QEMU without a network, and run a check inside.",
     "lifeboat drill web1.toml":
         "Rehearse a plan file with its services and checks; see lifeboat-plan-file(5).",

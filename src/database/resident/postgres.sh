@@ -31,4 +31,4 @@ for setting in hba_file="$place/hba" external_pid_file="$place/pid" unix_socket_
   max_logical_replication_workers=0 cron.launch_active_jobs=off; do
   options="$options -c $setting"
 done
-as pg_ctl -D "$data" -l "$log" -w -t 600 -o "$options" start > /dev/null 2>> "$log" || give_up
+as pg_ctl -D "$data" -l "$log" -w -t 600 -o "$options" start > /dev/null || give_up

@@ -107,7 +107,7 @@ pub fn boot(
                 break Ok("systemd has finished its start");
             }
             (Some(_), _) => continue,
-            _ if !has_probe && console.trim_end().ends_with("login:") => break Ok("it asks for a login"),
+            _ if !has_probe && console.contains(" login:") => break Ok("it asks for a login"),
             _ => watch.answer(&console, passphrases),
         }
         if let Some(line) = console.lines().find(|line| DEAD_ENDS.iter().any(|end| line.contains(end))) {

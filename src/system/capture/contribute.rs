@@ -14,6 +14,8 @@ use crate::system::capture::{Options, capture};
 use crate::system::coverage::{Fate, SPARED, Scope};
 use crate::system::model::storage::Storage;
 use crate::system::model::{DIRECTORY, FILE_NAME, Outcome, SCHEMA};
+use crate::system::rebuild::bare_metal::obstacle;
+use crate::system::rebuild::error::RebuildError;
 
 /// The attachment's detail with the job's `BootWishes`, as JSON.
 const WISHES: &str = "boot";
@@ -135,6 +137,14 @@ impl Contributor for SystemContributor {
             sink.lack("the disks were not captured, so the machine cannot be rebuilt from this snapshot");
         }
         if self.scope.is_whole() {
+            let told =
+                |why: &RebuildError| format!("the machine cannot be rebuilt from this snapshot: {why}");
+            match obstacle(state) {
+                Some(why @ RebuildError::NotCaptured { .. }) => sink.lack(&told(&why)),
+                // No later backup would be better.
+                Some(why) => sink.warn(&told(&why)),
+                None => {}
+            }
             let spared = self.compare(&state.storage, sink);
             attachment.details.extend((!spared.is_empty()).then(|| (SPARED.to_owned(), spared.join("\n"))));
         }

@@ -55,12 +55,9 @@ impl Project {
         found.map(|(runtime, containers)| Self { runtime, containers })
     }
 
-    /// Everything to back up, sorted and without paths that lie below others; and what to record of it. The servers in
-    /// the `dumped` containers have their data directories noted.
-    pub fn survey(
-        &self,
-        dumped: &[(String, Family)],
-    ) -> Result<(Vec<PathBuf>, ProjectContributor), ContainerError> {
+    /// Finds everything to back up, without paths that lie below others. The servers in the `dumped` containers have
+    /// their data directories noted.
+    pub fn survey(&self, dumped: &[(String, Family)]) -> Result<ProjectContributor, ContainerError> {
         let (mut record, mut warnings, mut lacks) = (self.record(dumped), Vec::new(), Vec::new());
         let mounted = Mounts::of_system().unwrap_or_default();
         for volume in self.volumes(&record.name).map_err(ContainerError)? {
@@ -106,10 +103,10 @@ impl Project {
         paths.extend(self.containers.iter().flat_map(own_files));
         paths.sort();
         paths.dedup_by(|later, earlier| later.starts_with(earlier));
-        Ok((paths, ProjectContributor { record, warnings, lacks }))
+        Ok(ProjectContributor { record: Record { paths, ..record }, warnings, lacks })
     }
 
-    /// The record, still without volumes.
+    /// The record, still without paths and volumes.
     fn record(&self, dumped: &[(String, Family)]) -> Record {
         let is_service =
             |one: &&Container| one.labels.get("com.docker.compose.oneoff").is_none_or(|it| it != "True");
@@ -126,6 +123,7 @@ impl Project {
             directory: first.and_then(directory),
             compose_files: files("config_files"),
             environment_files: files("environment_file"),
+            paths: Vec::new(),
             volumes: Vec::new(),
             dumped: dumped.iter().filter_map(data).collect(),
             containers,

@@ -28,6 +28,8 @@ pub struct Record {
     pub directory: Option<PathBuf>,
     pub compose_files: Vec<PathBuf>,
     pub environment_files: Vec<PathBuf>,
+    /// All that was to be saved of it.
+    pub paths: Vec<PathBuf>,
     pub containers: Vec<Container>,
     pub volumes: Vec<SavedVolume>,
     /// Data directories that are left out, because their servers are dumped; each with its container.

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::system::action::{DiskIdentity, Place};
+use crate::system::action::{DiskIdentity, Place, TargetDisk};
+use crate::system::model::SystemState;
 use crate::system::model::storage::{Device, DeviceKind, Disk, Storage};
 use crate::system::rebuild::error::RebuildError;
-use crate::system::rebuild::request::{BareMetal, Rebuild};
+use crate::system::rebuild::request::{BareMetal, Mapped, Options, Rebuild};
 use crate::system::rebuild::stack::Stack;
 use crate::system::rebuild::{boot, file_systems, identity, layers, partitions};
 
@@ -26,6 +27,27 @@ pub fn plan(asked: &BareMetal<'_>) -> Result<Rebuild, RebuildError> {
     identity::plan(&stack, &mut rebuild)?;
     boot::plan(&stack, &mut rebuild)?;
     Ok(rebuild)
+}
+
+/// Why no rebuild could be planned even on disks like the machine's own. `None` too if `/` is on no disk.
+pub fn obstacle(state: &SystemState) -> Option<RebuildError> {
+    let storage = &state.storage;
+    let root = storage.mounts.iter().rfind(|mount| mount.target == "/")?.device.as_ref()?;
+    let used = storage.fstab.iter().flat_map(|entry| &entry.device).chain([root]);
+    let keys: BTreeSet<String> = used.flat_map(|key| storage.disks_below(key)).collect();
+    let alike = |(number, device): (usize, &Device)| {
+        let DeviceKind::Disk(disk) = &device.kind else { return None };
+        let name = format!("disk{number}");
+        let to = TargetDisk {
+            place: Place::Image { path: format!("/{name}") },
+            name,
+            size_bytes: device.size_bytes,
+        };
+        Some(Mapped { from: device.key.clone(), to, sector_bytes: disk.logical_sector_bytes })
+    };
+    let devices = storage.devices.iter().filter(|device| keys.contains(&device.key));
+    let disks: Vec<Mapped> = devices.enumerate().filter_map(alike).collect();
+    plan(&BareMetal { state, disks: &disks, root: "/mnt", options: &Options::default() }).err()
 }
 
 /// Finds the captured disk `wanted`: by path only if it has no WWN or serial, and never by size.

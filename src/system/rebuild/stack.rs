@@ -266,8 +266,8 @@ impl<'a> Stack<'a> {
                 continue;
             }
             warnings.push(format!(
-                "{target} was on the disk {disk}, which nothing replaces: it is not restored, and fstab will \
-                 not wait for it"
+                "{target} was on the disk {disk}, which nothing replaces: fstab will not wait for it, and any files \
+                 of it are restored into the file system above"
             ));
         }
         Ok(())

@@ -393,6 +393,21 @@ mod tests {
     }
 
     #[test]
+    fn a_device_is_known_by_any_link_to_it() {
+        let mut facts = raided();
+        facts.physical[0].0 = "/dev/gpt-auto-root".into();
+        facts.fstab[0].source = "/dev/vg-a/root".into();
+        facts.follow(|node| match node {
+            "/dev/gpt-auto-root" => Some("dm-0".into()),
+            "/dev/vg-a/root" => Some("/dev/mapper/vg--a-root".into()),
+            _ => None,
+        });
+        let storage = build(facts);
+        assert_eq!(storage.volume_groups[0].devices, ["luks:L-1"]);
+        assert_eq!(storage.fstab[0].device.as_deref(), Some("lv:vg-a/root"));
+    }
+
+    #[test]
     fn nothing_makes_nothing() {
         assert_eq!(build(Facts::default()), Storage::default());
     }

@@ -17,6 +17,8 @@ pub struct Facts {
     pub blkid: BTreeMap<String, BTreeMap<String, String>>,
     pub by_id: BTreeMap<String, Vec<String>>,
     pub by_path: BTreeMap<String, Vec<String>>,
+    /// The last part of where a name below `/dev` leads, such as `dm-0`.
+    pub links: BTreeMap<String, String>,
     pub serials: BTreeMap<String, String>,
     pub wwns: BTreeMap<String, String>,
     /// The backing file and offset of each loop device.
@@ -59,6 +61,18 @@ impl Facts {
         matches!(block.kind.as_str(), "disk" | "loop" | "mpath" | "dmraid") || is_raid(block)
     }
 
+    /// Follows every name that is used for a device: LVM, mdadm and fstab may take any link that udev has made.
+    pub fn follow(&mut self, read_link: impl Fn(&str) -> Option<String>) {
+        let members = self.raids.values().flat_map(|(_, members)| members).map(|one| &one.node);
+        let nodes = members
+            .chain(self.physical.iter().map(|(node, _)| node))
+            .chain(self.mounts.iter().map(|one| &one.source))
+            .chain(self.fstab.iter().map(|one| &one.source))
+            .chain(self.crypttab.iter().map(|one| &one.source));
+        let led = |node: &String| Some((node.clone(), read_link(node)?.rsplit('/').next()?.to_owned()));
+        self.links = nodes.filter(|node| node.starts_with("/dev/")).filter_map(led).collect();
+    }
+
     /// Finds a device by any of its paths under `/dev`.
     pub fn block_of(&self, node: &str) -> Option<&Block> {
         let is_selected = |block: &&Block| {
@@ -66,6 +80,7 @@ impl Facts {
                 || node.strip_prefix("/dev/").is_some_and(|name| name == block.kname)
                 || node.strip_prefix("/dev/mapper/").is_some_and(|name| name == block.name)
                 || node.strip_prefix("/dev/md/").is_some_and(|name| name == block.name)
+                || self.links.get(node).is_some_and(|name| *name == block.kname || *name == block.name)
         };
         self.blocks.iter().find(is_selected)
     }

@@ -29,6 +29,7 @@ pub fn collect(probe: &mut Probe) -> Storage {
     if probe.is_live() {
         read_kernel(probe, &mut facts);
         devices::read(probe, &mut facts);
+        facts.follow(|node| probe.link(node));
         contents::read(probe, &mut facts);
     }
     build::build(facts)
