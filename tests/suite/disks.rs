@@ -201,13 +201,13 @@ fn bytes_that_would_be_of_no_use_on_a_device_are_refused_before_any_is_written()
             done
             $LB backup $small; ends 1 'table .* sectors of 512 bytes' onto $new_large; untouched $new_large
             $LB backup $large; ends 1 'table .* sectors of 4096 bytes' onto $new_small; untouched $new_small
-            onto $new_large; sfdisk -d $new_large | grep -q start=; blkdiscard -qfz $new_large
+            onto $new_large; sfdisk -d $new_large | grep -q start=; blkdiscard -fz $new_large
         done
         truncate -s 8M file; mkfs.ext4 -q -b 1024 file; $LB backup ./file
         ends 1 'file system' onto $new_large; untouched $new_large
         gzip < file > packed; $LB backup ./packed; ends 1 'gzip -d' onto $new_small
         printf 'QFI\373' > image; $LB backup ./image; ends 1 'qemu-img convert' onto $new_small; untouched $new_small
-        cat image > $large; $LB backup $large; blkdiscard -qfz $small; cat image > $small; $LB backup $small
+        cat image > $large; $LB backup $large; blkdiscard -fz $small; cat image > $small; $LB backup $small
         onto $new_large; cmp $small $new_large";
     on_disks(&World::new(), script);
 }

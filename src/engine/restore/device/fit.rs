@@ -8,7 +8,8 @@ use crate::sys::block::Device;
 pub(super) const HEAD_BYTES: usize = 8192;
 const SECTOR_SIZES: [u64; 2] = [512, 4096];
 /// Where each format has its mark, the mark, and its name.
-const IMAGES: [(usize, &[u8], &str); 5] = [
+const IMAGES: [(usize, &[u8], &str); 6] = [
+    (0, b"# Disk DescriptorFile", "VMDK"),
     (0, b"QFI\xfb", "qcow2"),
     (0, b"KDMV", "VMDK"),
     (0, b"vhdxfile", "VHDX"),
@@ -55,6 +56,12 @@ pub(super) fn objection(entry: &Entry, head: &Head, device: &Device) -> Option<S
 }
 
 fn wrapping(head: &Head) -> Option<String> {
+    // A tar archive that begins with the description of a virtual machine.
+    if has(head, 257, b"ustar") && head[..100].windows(5).any(|end| end == b".ovf\0") {
+        return Some(
+            "the file is an OVA archive; restore it with --target, and convert the disks in it".into(),
+        );
+    }
     if let Some((.., name)) = IMAGES.iter().find(|(at, mark, _)| has(head, *at, mark)) {
         return Some(format!(
             "the file is a {name} image, not a raw one; restore it with --target, and write it with `qemu-img convert -O raw`"
