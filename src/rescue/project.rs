@@ -200,7 +200,9 @@ impl Project {
                 compose
                     .iter()
                     .cloned()
-                    .chain(words.iter().chain(&services).map(|word| (*word).to_owned()))
+                    .chain(words.iter().map(|word| (*word).to_owned()))
+                    .chain(scales(&services))
+                    .chain(services.iter().map(|word| (*word).to_owned()))
                     .collect::<Vec<_>>()
             };
             let all = self.record.containers.iter().map(|container| container.service()).collect();
@@ -257,7 +259,7 @@ impl Project {
             .moves()
             .filter(|(_, top, place)| *place != Some(&top.path) && self.saved.contains(&top.path));
         for (number, (_, top, place)) in moved.enumerate() {
-            own.exclude.push(literal_pattern(&top.path));
+            leave_out(&mut own, &top.path);
             let Some(place) = place else { continue };
             let (from, to) = (Some(ExactPath(top.path.clone())), Some(place.display().to_string()));
             last.push(format!("volume-{number}{suffix}"));
@@ -268,7 +270,7 @@ impl Project {
         if files.paths.iter().all(|path| self.saved.contains(&path.0)) {
             *files = own;
         } else if !self.saved.is_empty() {
-            files.exclude.extend(self.saved.iter().map(literal_pattern));
+            self.saved.iter().for_each(|path| leave_out(files, path));
             last.push(format!("project-files{suffix}"));
             added.push((format!("project-files{suffix}"), own));
         }
@@ -308,6 +310,10 @@ impl Project {
         };
         let dumped = self.record.dumped.iter().map(|(_, top)| top);
         let mut calls: Vec<Vec<String>> = dumped.clone().map(owning).collect();
+        for one in &self.record.containers {
+            let binds = one.mounts.iter().filter(|mount| mount.kind == "bind");
+            calls.extend(binds.map(|mount| words(["expect_mount", &one.name, &mount.target, &mount.source])));
+        }
         calls.push(words(
             ["first_mount"].into_iter().chain(self.record.containers.iter().map(|one| one.name.as_str())),
         ));
@@ -343,8 +349,22 @@ impl Project {
     }
 }
 
+fn leave_out(files: &mut Component, path: &Path) {
+    files.exclude.push(literal_pattern(path));
+    // No paths would mean all of them.
+    if files.paths.iter().any(|own| !own.0.starts_with(path)) {
+        files.paths.retain(|own| !own.0.starts_with(path));
+    }
+}
+
 fn words<'w>(words: impl IntoIterator<Item = &'w str>) -> Vec<String> {
     words.into_iter().map(str::to_owned).collect()
+}
+
+/// The options for those of `services` that are named several times.
+fn scales(services: &[&str]) -> BTreeSet<String> {
+    let counted = services.iter().map(|name| (name, services.iter().filter(|other| *other == name).count()));
+    counted.filter(|(_, count)| *count > 1).map(|(name, count)| format!("--scale={name}={count}")).collect()
 }
 
 /// The call of the compose `program` that finds the project as it was started.

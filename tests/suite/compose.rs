@@ -43,11 +43,11 @@ END
     spare() { $runtime run --rm --network none -v shop_spare:/spare localhost/databases sh -c "$1"; }
     seen() {
         pg -d shop -c 'TABLE orders'
-        $runtime exec web sh -c 'cat /pages/a /photos/a /uploads/a; ls -ldn /pages /uploads | cut -d " " -f 1,3,4'
+        $runtime exec web sh -c 'cat /pages/a /photos/a /uploads/a /new/a; ls -ldn /pages /uploads | cut -d " " -f 1,3,4'
         spare 'cat /spare/a'; cat notes/a
     }
 
-    start old; mkdir shop/new; touch shop/new/here
+    start old; mkdir far; ln -s ../far shop/new; touch far/here; echo far > far/a
     docker-compose -f shop/compose.yml up -d
     $runtime volume create --label com.docker.compose.project=shop shop_spare; spare 'echo spare > /spare/a'
     $runtime exec web sh -c 'for one in pages photos uploads; do echo $one > /$one/a; done; chown 33:44 /pages /uploads; chmod 750 /uploads'
@@ -63,7 +63,7 @@ END
     test $($runtime ps -aq | wc -l) = 2
     ends 0 $LB restore latest:$PWD/shop --in-place; grep 'anonymous volume at /pages of web' told
 
-    stop; rm -r old shop outside photos notes
+    stop; rm -r old shop outside photos notes far
     start new
     ends 0 $LB rescue --target / --confirm $(uname -n); cat told
     seen | diff before -

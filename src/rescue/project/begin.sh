@@ -31,10 +31,22 @@ first_mount() {
   done
 }
 
+# source_of CONTAINER TARGET
+source_of() {
+  "$runtime" inspect --format '{{range .Mounts}}{{println .Destination .Source}}{{end}}' "$1" |
+    while IFS= read -r line; do case $line in "$2 /"*) printf %s "${line#"$2 "}" ;; esac; done
+}
+
+# expect_mount CONTAINER TARGET SOURCE: it differs if compose was given variables that no file has.
+expect_mount() {
+  new=$(source_of "$1" "$2")
+  [ "$(readlink -m -- "${new:-/nothing}")" = "$(readlink -m -- "$3")" ] ||
+    fail "$1 had $3 at $2, and would now have ${new:-nothing}; create it with the variables that it had, and repeat this"
+}
+
 # hand_over VOLUME PLACE CONTAINER TARGET: moves the files into the volume that the container has at TARGET.
 hand_over() {
-  new=$("$runtime" inspect --format '{{range .Mounts}}{{println .Destination .Source}}{{end}}' "$3" |
-    while IFS= read -r line; do case $line in "$4 /"*) printf %s "${line#"$4 "}" ;; esac; done)
+  new=$(source_of "$3" "$4")
   case $new in */_data) ;; *) fail "the new container $3 has no volume at $4; its files are in the volume $1" ;; esac
   [ "$new" != "$2" ] || return 0
   rm -rf -- "$new"

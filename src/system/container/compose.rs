@@ -101,6 +101,7 @@ impl Project {
             binds.filter_map(|mount| mount.path_outside.clone()).chain(volumes).chain(named.files).collect();
         paths.retain(|path| holds_data(path));
         paths.extend(self.containers.iter().flat_map(own_files));
+        paths.extend(led_away(&paths));
         paths.sort();
         paths.dedup_by(|later, earlier| later.starts_with(earlier));
         Ok(ProjectContributor { record: Record { paths, ..record }, warnings, lacks })
@@ -198,6 +199,15 @@ fn listed(container: &Container, label: &str) -> Vec<PathBuf> {
 fn own_files(container: &Container) -> Vec<PathBuf> {
     let files = ["config_files", "environment_file"].into_iter().flat_map(|label| listed(container, label));
     files.chain(directory(container).filter(|dir| holds_data(dir))).collect()
+}
+
+/// Where those of `paths` really are that a link leads out of another one, which would be saved with the link alone.
+fn led_away(paths: &[PathBuf]) -> Vec<PathBuf> {
+    let away = |path: &PathBuf| {
+        let top = paths.iter().filter(|top| path.starts_with(top)).min()?.canonicalize().ok()?;
+        path.canonicalize().ok().filter(|real| !real.starts_with(top) && holds_data(real))
+    };
+    paths.iter().filter_map(away).collect()
 }
 
 fn has_entries(directory: &Path) -> bool {
