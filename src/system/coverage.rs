@@ -100,6 +100,29 @@ impl Scope {
         nested.chain(fates.into_iter().map(|(point, fate)| (point.to_owned(), fate))).collect()
     }
 
+    /// The subvolumes of btrfs that no mount shows and no pattern names, as paths from the top of their file systems.
+    /// Those that snapper and Timeshift keep are copies.
+    pub fn hidden(&self, storage: &Storage) -> Vec<String> {
+        let mut paths = Vec::new();
+        for device in &storage.devices {
+            let Some(Content::FileSystem(fs)) = &device.content else { continue };
+            let mounts = || storage.mounts.iter().filter(|mount| mount.device.as_ref() == Some(&device.key));
+            // One above a mounted one only holds that.
+            let is_shown = |path: &String| {
+                mounts().any(|mount| {
+                    Path::new(path).starts_with(&mount.fs_root) || Path::new(&mount.fs_root).starts_with(path)
+                })
+            };
+            let own = fs.subvolumes.iter().filter(|one| !one.is_read_only && !one.path.contains("snapshot"));
+            paths.extend(
+                own.map(|one| format!("/{}", one.path.trim_start_matches('/')))
+                    .filter(|path| !is_shown(path)),
+            );
+        }
+        paths.retain(|path| Mount::is_recorded_at(path) && !self.rules.name(Path::new(path), Path::new("/")));
+        paths
+    }
+
     /// That of a file system which is mounted at `point`.
     fn fate(&self, point: &str) -> Fate {
         let point = Path::new(point);

@@ -1,5 +1,6 @@
 //! The captured state as an attachment: `/.lifeboat/system`.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -65,7 +66,10 @@ impl SystemContributor {
         for (point, fate) in self.scope.fates(storage) {
             let (path, word) = (Path::new(&point), printed(&point));
             let is_empty = || path.read_dir().is_ok_and(|mut entries| entries.next().is_none());
-            let (why, remedy) = match fate {
+            // Reading the directory wakes an automounter, if one runs.
+            let device = |path: &Path| path.metadata().map(|found| found.dev()).ok();
+            let is_bare = || is_empty() && device(path) == device(&path.join(".."));
+            let (why, remedy) = match if fate == Fate::Passed && is_bare() { Fate::Unmounted } else { fate } {
                 Fate::Saved | Fate::Excluded => continue,
                 // A file that is mounted by itself is saved with its directory.
                 Fate::Passed if path.is_file() || is_empty() || self.has_only_stores(path) => {
@@ -77,6 +81,11 @@ impl SystemContributor {
             };
             sink.lack(&format!(
                 "{word} is not saved, so a rebuilt machine would lack it: {why}; {remedy}, or leave it out with --exclude {word}"
+            ));
+        }
+        for word in self.scope.hidden(storage).iter().map(printed) {
+            sink.lack(&format!(
+                "the subvolume {word} is not saved, for it is mounted nowhere; mount it, or leave it out with --exclude {word}"
             ));
         }
         spared

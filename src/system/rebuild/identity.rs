@@ -19,6 +19,12 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
     };
     add("skeleton", "make the mount points for virtual file systems", skeleton(stack.root));
     tables(stack, &mut add);
+    let values = subvolumes_by_name(stack);
+    if !values.is_empty() {
+        let (root, rewrite) = (stack.root.to_owned(), Rewrite::Field { field: 3, values });
+        let operation = Operation::RewriteFile { root, path: "/etc/fstab".into(), rewrite };
+        add("fstab:subvolumes", "name subvolumes by their paths in /etc/fstab", operation);
+    }
     for here in &stack.options.interfaces {
         interface(stack, here, &mut add)?;
     }
@@ -88,6 +94,26 @@ fn tables(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) {
             add(&format!("{name}:left-out"), &title, rewrite(Rewrite::Disable { field, values: gone }));
         }
     }
+}
+
+/// Old and new options of the entries in fstab that have `subvolid`, for subvolumes get other numbers.
+fn subvolumes_by_name(stack: &Stack<'_>) -> BTreeMap<String, String> {
+    let (storage, mut values) = (stack.storage(), BTreeMap::new());
+    for entry in &storage.fstab {
+        let mut options = entry.options.clone();
+        options.retain(|option| !option.starts_with("subvolid=") || option == "subvolid=5");
+        if options.len() == entry.options.len() {
+            continue;
+        }
+        if !options.iter().any(|option| option.starts_with("subvol=")) {
+            let Some(mount) = storage.mounts.iter().rfind(|mount| mount.target == entry.target) else {
+                continue;
+            };
+            options.push(format!("subvol={}", mount.fs_root.replace(' ', "\\040")));
+        }
+        values.insert(entry.options.join(","), options.join(","));
+    }
+    values
 }
 
 /// True if a name depends on the hardware. Names given by LVM, LUKS and md are restored.

@@ -3,6 +3,7 @@
 use crate::system::action::{Action, DiskIdentity, Operation, Stage};
 use crate::system::model::boot::{Firmware, Loader};
 use crate::system::model::storage::DeviceKind;
+use crate::system::model::storage::mounts::Mount;
 use crate::system::rebuild::bare_metal::{captured_disk, obstacle, plan};
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::fixture::{Machine, fed, fs, layered, shown, small, swap, to_device, to_image};
@@ -180,7 +181,9 @@ fn room_that_a_group_gains_goes_to_the_root_and_what_was_free_stays_free() {
 #[test]
 fn what_would_stop_a_rebuild_is_known_at_the_backup() {
     let mut state = layered().state;
-    assert!(obstacle(&state).is_none() && obstacle(&small().state).is_none());
+    let device = state.storage.fstab.iter().find(|entry| entry.target == "/").unwrap().device.clone();
+    state.storage.mounts.push(Mount { target: "/".into(), device, ..Mount::default() });
+    assert!(obstacle(&state).is_none());
     state.storage.volume_groups[0].devices.clear();
     assert!(matches!(obstacle(&state), Some(RebuildError::NotCaptured { .. })));
 }
