@@ -46,6 +46,13 @@ pub fn nested(storage: &Storage) -> Vec<String> {
     points
 }
 
+/// True for a subvolume where snapper and Timeshift keep their copies.
+fn is_copy(path: &str) -> bool {
+    let is_snappers =
+        path.ends_with("/snapshot") && path.rsplit('/').nth(1).is_some_and(|it| it.parse::<u32>().is_ok());
+    is_snappers || path.starts_with("timeshift-btrfs/")
+}
+
 /// What became of the files of a file system; the better fate is the lower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fate {
@@ -101,7 +108,6 @@ impl Scope {
     }
 
     /// The subvolumes of btrfs that no mount shows and no pattern names, as paths from the top of their file systems.
-    /// Those that snapper and Timeshift keep are copies.
     pub fn hidden(&self, storage: &Storage) -> Vec<String> {
         let mut paths = Vec::new();
         for device in &storage.devices {
@@ -113,7 +119,7 @@ impl Scope {
                     Path::new(path).starts_with(&mount.fs_root) || Path::new(&mount.fs_root).starts_with(path)
                 })
             };
-            let own = fs.subvolumes.iter().filter(|one| !one.is_read_only && !one.path.contains("snapshot"));
+            let own = fs.subvolumes.iter().filter(|one| !one.is_read_only && !is_copy(&one.path));
             paths.extend(
                 own.map(|one| format!("/{}", one.path.trim_start_matches('/')))
                     .filter(|path| !is_shown(path)),
@@ -146,6 +152,8 @@ mod tests {
     use super::Fate::{Excluded, Passed, Saved, Unmounted};
     use super::*;
     use crate::filter::{Filter, FilterOptions};
+    use crate::system::model::storage::Device;
+    use crate::system::model::storage::content::{FileSystem, Subvolume};
     use crate::system::model::storage::mounts::FstabEntry;
 
     /// The fates of /, /data, /home, /srv, /srv/deep and /var/www.
@@ -186,6 +194,38 @@ mod tests {
             .fates(&storage)
             .into_values()
             .collect()
+    }
+
+    #[test]
+    fn a_subvolume_that_no_mount_shows_is_named_unless_it_is_a_copy() {
+        let paths = [
+            "@",
+            "@/var/lib/machines",
+            "@data",
+            "@vm-snapshots",
+            "@s/7/snapshot",
+            "timeshift-btrfs/snapshots/1/@",
+        ];
+        let subvolumes = paths.map(|path| Subvolume { path: path.into(), ..Subvolume::default() }).into();
+        let content = Some(Content::FileSystem(FileSystem { subvolumes, ..FileSystem::default() }));
+        let storage = Storage {
+            devices: vec![Device { key: "a".into(), content, ..Device::default() }],
+            mounts: vec![Mount {
+                target: "/".into(),
+                device: Some("a".into()),
+                fs_root: "/@".into(),
+                ..Mount::default()
+            }],
+            ..Storage::default()
+        };
+        assert_eq!(Scope::default().hidden(&storage), ["/@data", "/@vm-snapshots"]);
+        let filter =
+            Filter::new(FilterOptions { exclude: vec!["/@data".into()], ..FilterOptions::default() })
+                .unwrap();
+        assert_eq!(
+            Scope { rules: filter.kept().unwrap(), ..Scope::default() }.hidden(&storage),
+            ["/@vm-snapshots"]
+        );
     }
 
     #[test]

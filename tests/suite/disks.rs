@@ -207,6 +207,7 @@ fn bytes_that_would_be_of_no_use_on_a_device_are_refused_before_any_is_written()
         ends 1 'file system' onto $new_large; untouched $new_large
         gzip < file > packed; $LB backup ./packed; ends 1 'gzip -d' onto $new_small
         printf 'QFI\373' > image; $LB backup ./image; ends 1 'qemu-img convert' onto $new_small; untouched $new_small
+        echo > a.ovf; tar -cf a.ova a.ovf; $LB backup ./a.ova; ends 1 'OVA archive' onto $new_small; untouched $new_small
         cat image > $large; $LB backup $large; blkdiscard -fz $small; cat image > $small; $LB backup $small
         onto $new_large; cmp $small $new_large";
     on_disks(&World::new(), script);

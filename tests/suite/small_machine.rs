@@ -24,6 +24,8 @@ fn a_file_system_that_is_neither_saved_nor_excluded_makes_backup_and_rebuild_par
         ends 0 whole /srv --tag whole; ends 0 whole --exclude /srv --tag named
         ends 3 whole --tag short; told '/srv is not saved.*--exclude /srv'
         umount root/srv; ends 3 whole --force; told '/srv is not saved.*not mounted'
+        sed -i '/srv/s/defaults/noauto,x-systemd.automount/' root/etc/fstab
+        ends 3 whole --force; told '/srv is not saved.*not mounted'
         lose
         id() { $LB snapshots --tag $1 | sed -n '2s/ .*//p'; }
         plan $(id named); ends 0 $LB plan build p.toml; told '/srv comes back empty: the backup has excluded it'

@@ -273,6 +273,21 @@ fn fstab_names_no_kernel_names_afterwards() {
 }
 
 #[test]
+fn fstab_names_no_subvolume_by_its_number_afterwards() {
+    let mut machine = small();
+    let storage = &mut machine.state.storage;
+    storage.fstab[0].options = vec!["noatime".into(), "subvolid=257".into()];
+    storage.mounts.push(Mount { target: "/".into(), fs_root: "/@".into(), ..Mount::default() });
+    let rebuild = planned(&machine, &[to_image(SDA, "disk0", 20_000)], &Options::default());
+    let fstab = rebuild.actions.iter().find(|action| action.id == "fstab:subvolumes").unwrap();
+    let Operation::RewriteFile { rewrite, .. } = &fstab.operation else { panic!() };
+    assert_eq!(
+        rewrite.apply(b"UUID=1 / btrfs noatime,subvolid=257 0 0\n"),
+        b"UUID=1 / btrfs noatime,subvol=/@ 0 0\n"
+    );
+}
+
+#[test]
 fn boot_loaders_are_installed_where_they_were_and_at_the_removable_path() {
     let mut machine = small();
     let loader =
