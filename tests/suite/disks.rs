@@ -208,6 +208,13 @@ fn bytes_that_would_be_of_no_use_on_a_device_are_refused_before_any_is_written()
         gzip < file > packed; $LB backup ./packed; ends 1 'gzip -d' onto $new_small
         printf 'QFI\373' > image; $LB backup ./image; ends 1 'qemu-img convert' onto $new_small; untouched $new_small
         echo > a.ovf; tar -cf a.ova a.ovf; $LB backup ./a.ova; ends 1 'OVA archive' onto $new_small; untouched $new_small
+        echo 'DROP TABLE t;' > dump; $LB backup ./dump; ends 1 'is text' onto $new_small
+        printf 'PK\3\4' > zip; $LB backup ./zip; ends 1 'zip archive' onto $new_small
+        truncate -s 4M file; $LB backup ./file; ends 1 'cut short' onto $new_small
+        for label in gpt dos; do
+            rm file; truncate -s 8M file; printf 'label: %s\n,5M\n' $label | sfdisk -q file
+            truncate -s 4M file; $LB backup ./file; ends 1 'cut short' onto $new_small; untouched $new_small
+        done
         cat image > $large; $LB backup $large; blkdiscard -fz $small; cat image > $small; $LB backup $small
         onto $new_large; cmp $small $new_large";
     on_disks(&World::new(), script);

@@ -8,7 +8,10 @@ use crate::sys::block::Device;
 pub(super) const HEAD_BYTES: usize = 8192;
 const SECTOR_SIZES: [u64; 2] = [512, 4096];
 /// Where each format has its mark, the mark, and its name.
-const IMAGES: [(usize, &[u8], &str); 6] = [
+const IMAGES: [(usize, &[u8], &str); 9] = [
+    (0, b"QED\0", "QED"),
+    (0, b"WithoutFreeSpace", "Parallels"),
+    (0, b"WithouFreSpacExt", "Parallels"),
     (0, b"# Disk DescriptorFile", "VMDK"),
     (0, b"QFI\xfb", "qcow2"),
     (0, b"KDMV", "VMDK"),
@@ -23,6 +26,15 @@ const COMPRESSORS: [(&[u8], &str); 5] = [
     (b"\x04\x22\x4d\x18", "lz4"),
     (b"BZh91AY&SY", "bzip2"),
 ];
+/// Files that are no image at all.
+const OTHERS: [(&[u8], &str); 4] = [
+    (b"PK\x03\x04", "a zip archive"),
+    (b"7z\xbc\xaf\x27\x1c", "a 7z archive"),
+    (b"SQLite format 3\0", "a SQLite database"),
+    (b"PGDMP", "a dump of PostgreSQL"),
+];
+/// A file up to this size is a copy of a partition table and a boot loader, and not meant to have the partitions.
+const TABLE_ALONE_BYTES: u64 = 2 << 20;
 
 type Head = [u8; HEAD_BYTES];
 
@@ -45,7 +57,8 @@ pub(super) fn objection(entry: &Entry, head: &Head, device: &Device) -> Option<S
         return None;
     }
     // A volume may hold an image for a virtual machine, and gets it back as it was.
-    if let Some(why) = wrapping(head).filter(|_| !entry.is_disk()) {
+    let why = wrapping(head).or_else(|| no_image(head, entry.size)).or_else(|| cut_short(head, entry.size));
+    if let Some(why) = why.filter(|_| !entry.is_disk()) {
         return Some(why);
     }
     let (what, own) = other_sectors(head, entry.size, recorded, sector)?;
@@ -69,6 +82,39 @@ fn wrapping(head: &Head) -> Option<String> {
     }
     let (_, name) = COMPRESSORS.iter().find(|(mark, _)| has(head, 0, mark))?;
     Some(format!("the file is compressed; pass what `lifeboat cat` prints through `{name} -d` to the device"))
+}
+
+fn no_image(head: &Head, size: u64) -> Option<String> {
+    let begin = &head[..size.min(HEAD_BYTES as u64) as usize];
+    let is_text = begin.iter().all(|byte| !byte.is_ascii_control() || byte.is_ascii_whitespace());
+    let what = match OTHERS.iter().find(|(mark, _)| has(head, 0, mark)) {
+        Some((_, what)) => what,
+        None if size == 0 => "empty",
+        None if is_text && begin.contains(&b'\n') && size % 512 != 0 => "text",
+        None => return None,
+    };
+    Some(format!("the file is {what}, and no image of a disk; restore it with --target"))
+}
+
+fn cut_short(head: &Head, size: u64) -> Option<String> {
+    let field = |at: usize, length: usize| number(&head[at..at + length]);
+    let end = if has(head, 512, b"EFI PART") {
+        let entries = head[1024..].as_chunks::<128>().0.iter().take(field(592, 4) as usize);
+        let is_usual = field(584, 8) == 2 && field(596, 4) == 128;
+        let used = entries.filter(|entry| is_usual && entry[..16] != [0; 16]);
+        used.map(|entry| number(&entry[40..48]).saturating_add(1).saturating_mul(512)).max()?
+    } else if let Some(end) = dos_end(head).filter(|_| head[450] != 0xee) {
+        end * 512
+    } else if has(head, 1080, b"\x53\xef") && field(1048, 4) <= 6 {
+        field(1028, 4) * file_system_unit(head)?
+    } else if has(head, 0, b"XFSB") {
+        u64::from_be_bytes(*head[8..].first_chunk()?)
+            .saturating_mul(u32::from_be_bytes(*head[4..].first_chunk()?).into())
+    } else {
+        return None;
+    };
+    (size > TABLE_ALONE_BYTES && end > size)
+        .then(|| format!("the image is cut short: it has {size} bytes, and its contents reach to {end}"))
 }
 
 /// What in the image of `size` bytes cannot be used with sectors of `sector` bytes, and the size that it is made for.
