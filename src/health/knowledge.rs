@@ -9,7 +9,7 @@ use crate::health::objectives::Objectives;
 use crate::health::picture::{Goal, Health, JobHealth, LogHealth, Problem, RepositoryHealth, Resting, title};
 use crate::health::record::{Day, Figures, Record};
 use crate::health::roster::{Entry, Policy, Rules, State};
-use crate::health::seen::Seen;
+use crate::health::seen::{NO_JOB, Seen};
 
 /// The period over which growth is computed, in days.
 const GROWTH_DAYS: i64 = 30;
@@ -64,11 +64,24 @@ impl Knowledge {
         self.records.iter().find(|record| record.kind == kind && record.name == name)
     }
 
+    /// The record of `kind` that last succeeded among those with one of `names`, and those of the backups that `host`
+    /// has made without a job, which are named by their sources.
+    fn best(&self, kind: &str, names: &[&str], host: Option<&str>) -> Option<&Record> {
+        let is_manual = |name: &str| {
+            host.and_then(|host| name.strip_prefix(host)).is_some_and(|rest| rest.starts_with(" ("))
+        };
+        let records = self.records.iter().filter(|record| record.kind == kind);
+        records
+            .filter(|record| names.contains(&record.name.as_str()) || is_manual(&record.name))
+            .max_by_key(|record| record.ok)
+    }
+
     fn own_job(&self, facts: &JobFacts) -> JobHealth {
         let record = self.record("backup", &facts.name);
         // A drill may be recorded for the job, or for the whole host.
-        let drills = [&facts.name, &facts.host].map(|name| self.record("drill", name));
-        let drill = drills.into_iter().flatten().max_by_key(|record| record.ok);
+        let manual = facts.name.ends_with('/').then_some(facts.host.as_str());
+        let [drill, boot] =
+            ["drill", "boot"].map(|kind| self.best(kind, &[&facts.name, &facts.host], manual));
         let seen = self.seen.iter().filter(|seen| seen.repository == facts.repository);
         let done = record.and_then(|record| record.done.as_ref());
         let of_job = |seen: &Seen| {
@@ -98,10 +111,7 @@ impl Knowledge {
             growth_bytes: growth(&days),
             last_drill: drill.and_then(|record| record.last.clone()),
             drilled: drill.and_then(|record| record.ok),
-            booted: [&facts.name, &facts.host]
-                .into_iter()
-                .filter_map(|name| self.record("boot", name)?.ok)
-                .max(),
+            booted: boot.and_then(|record| record.ok),
             recovery_seconds: drill_done.and_then(|done| done.figures.recovery_seconds),
             goals: Vec::new(),
             days,
@@ -127,7 +137,9 @@ impl Knowledge {
     }
 
     pub fn other_job(&self, seen: &Seen, entry: &Entry) -> JobHealth {
-        let drill = self.record("drill", &title(&entry.host, &entry.job));
+        let manual = (entry.job == NO_JOB).then_some(entry.host.as_str());
+        let [drill, boot] =
+            ["drill", "boot"].map(|kind| self.best(kind, &[&title(&entry.host, &entry.job)], manual));
         let series = entry.series.as_ref();
         let figures = entry.attempt.as_ref().map(|attempt| attempt.figures.clone()).unwrap_or_default();
         let first = series.map(|series| series.oldest.max(self.fleet_since(&seen.repository)));
@@ -146,7 +158,7 @@ impl Knowledge {
             figures: Figures { source_bytes: series.map(|series| series.source_bytes), ..figures },
             last_drill: drill.and_then(|record| record.last.clone()),
             drilled: drill.and_then(|record| record.ok),
-            booted: self.record("boot", &title(&entry.host, &entry.job)).and_then(|record| record.ok),
+            booted: boot.and_then(|record| record.ok),
             recovery_seconds: drill.and_then(|record| record.done.as_ref()?.figures.recovery_seconds),
             drill_days: drill.map(|record| record.days.clone()).unwrap_or_default(),
             ..JobHealth::default()

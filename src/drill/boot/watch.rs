@@ -45,6 +45,11 @@ const DEAD_ENDS: [&str; 9] = [
     "UEFI Interactive Shell",
 ];
 
+fn asks_for_login(console: &str) -> bool {
+    console.lines().any(|line| line.contains(" login:") && !line.contains("Last login:"))
+        && !DEAD_ENDS.iter().any(|end| console.contains(end))
+}
+
 pub struct Seen {
     pub boot: Boot,
     /// Why the machine is not up.
@@ -107,7 +112,7 @@ pub fn boot(
                 break Ok("systemd has finished its start");
             }
             (Some(_), _) => continue,
-            _ if !has_probe && console.contains(" login:") => break Ok("it asks for a login"),
+            _ if !has_probe && asks_for_login(&console) => break Ok("it asks for a login"),
             _ => watch.answer(&console, passphrases),
         }
         if let Some(line) = console.lines().find(|line| DEAD_ENDS.iter().any(|end| line.contains(end))) {
@@ -199,6 +204,12 @@ fn plain(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn only_a_prompt_on_a_living_machine_counts() {
+        let consoles = ["web1 login: [5.1] late", "Last login: Mon", "web1 login:\nKernel panic - not syncing"];
+        assert_eq!(consoles.map(super::asks_for_login), [true, false, false]);
+    }
+
     #[test]
     fn a_console_is_read_without_its_colours_and_moves() {
         let text =

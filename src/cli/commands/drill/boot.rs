@@ -53,6 +53,9 @@ pub fn rehearse(
             let place = rehearsing.scratch.join(format!("{number}-machine"));
             saved::start(rehearsing, &disks, &limits, &place, &mut rehearsal)?;
         }
+        if !args.check.is_empty() {
+            rehearsal.find(Verdict::Partial, BOOT, "--check", "no command can be run inside a saved disk".to_owned());
+        }
         release(rehearsal.target.as_ref());
         rehearsals.push(rehearsal);
     }
