@@ -63,7 +63,9 @@ while read -r _ _ _ _ at _; do
   at=$(printf '%b' "$at")
   case "$at" in
     "$ROOT"|"$ROOT"/*|/run|/run/*|/tmp|/tmp/*|/var/tmp|/var/tmp/*|/dev|/dev/*|/proc) ;;
-    *) mount -o remount,bind,ro "$at" 2>/dev/null || case "$at" in /proc/*|/sys/*) ;; *) exit 9 ;; esac ;;
+    /proc/*|/sys/*) mount -o remount,bind,ro "$at" 2>/dev/null || : ;;
+    # A mount that lies hidden beneath another cannot be reached.
+    *) ! mountpoint -q "$at" || mount -o remount,bind,ro "$at" ;;
   esac
 done < /proc/self/mountinfo
 ip link set lo up
