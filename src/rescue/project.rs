@@ -10,6 +10,7 @@ use crate::browse::cat::cat;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::root_of;
 use crate::browse::walk::look_up;
+use crate::crypto::digest::sha256;
 use crate::plan::file::model::{Component, PlanFile};
 use crate::plan::files::reading;
 use crate::repo::snapshot::Snapshot;
@@ -22,6 +23,7 @@ use crate::sys::exact_path::{ExactPath, bytes_of};
 use crate::system::action::{Action, CommandLine, Stage};
 use crate::system::container::record::{Backing, DIRECTORY, FILE_NAME, KIND, Record, SavedVolume, Top};
 use crate::system::container::{Runtime, find};
+use crate::system::model::containers::{Container, ContainerMount, ContainerNetwork};
 use crate::text::escape::shell;
 
 const BEGIN: &str = include_str!("project/begin.sh");
@@ -94,10 +96,10 @@ impl Project {
                 (Backing::Runtime, _) => Some(in_use().unwrap_or_else(|| store.join(&volume.name).join("_data"))),
                 (Backing::Directory(directory), _) => Some(directory.into()),
                 (Backing::Elsewhere, Some(Top { path, .. })) => {
-                    let path = shell(&path.to_string_lossy());
+                    let [path, now] = [path, &store.join(&volume.name).join("_data")].map(|path| shell(&path.to_string_lossy()));
                     tell(&record.title(volume), format!(
                         "its files are not restored, because its storage may have newer ones; if they are lost, start \
-                         the project, and run: lifeboat restore latest@{name}:{path} --target {path}"
+                         the project, and run: lifeboat restore latest@{name}:{path} --target {now}"
                     ));
                     None
                 }
@@ -206,8 +208,12 @@ impl Project {
                     .collect::<Vec<_>>()
             };
             let all = self.record.containers.iter().map(|container| container.service()).collect();
-            let calls = [with(&["up", "--no-start", "--no-recreate"], all)]
-                .into_iter()
+            let calls = self
+                .record
+                .networks
+                .iter()
+                .map(making)
+                .chain([with(&["up", "--no-start", "--no-recreate"], all)])
                 .chain(self.settling())
                 .collect();
             added.push((
@@ -219,10 +225,11 @@ impl Project {
             added.push((start.clone(), self.step("start", title, ready.collect(), vec![create])));
             let wanted = || self.record.wanted();
             let check = ["stay_up"].into_iter().chain(wanted().map(|container| container.name.as_str()));
-            let calls = vec![
+            let mut calls = vec![
                 with(&["up", "-d", "--no-recreate"], wanted().map(|container| container.service()).collect()),
                 words(check),
             ];
+            calls.extend(self.record.containers.iter().filter_map(|one| self.expecting_variables(one)));
             fresh.push(start);
             added.push((
                 format!("project{suffix}"),
@@ -314,6 +321,14 @@ impl Project {
             let binds = one.mounts.iter().filter(|mount| mount.kind == "bind");
             calls.extend(binds.map(|mount| words(["expect_mount", &one.name, &mount.target, &mount.source])));
         }
+        let named = |mount: &&ContainerMount| {
+            let mut volumes = self.record.volumes.iter().map(|saved| &saved.volume);
+            volumes.any(|volume| volume.name == mount.source && !volume.is_anonymous())
+        };
+        for one in &self.record.containers {
+            let call = |mount: &ContainerMount| words(["expect_volume", &one.name, &mount.target, &mount.source]);
+            calls.extend(one.mounts.iter().filter(named).map(call));
+        }
         calls.push(words(
             ["first_mount"].into_iter().chain(self.record.containers.iter().map(|one| one.name.as_str())),
         ));
@@ -333,6 +348,20 @@ impl Project {
             }));
         }
         calls
+    }
+
+    /// The call that compares the open variables of `container` with those that it had. Plans are shown and stored, so
+    /// it names each value by a digest.
+    fn expecting_variables(&self, container: &Container) -> Option<Vec<String>> {
+        let digest = |name: &String| {
+            let line = format!("{name}={}\n", container.environment.get(name)?.expose()?);
+            (line.lines().count() == 1)
+                .then(|| format!("{name}={}", sha256(format!("{}{line}", container.id).as_bytes())))
+        };
+        let digests: Vec<String> = self.record.open_variables.iter().filter_map(digest).collect();
+        let record = format!("{DIRECTORY}/{FILE_NAME}");
+        (!digests.is_empty())
+            .then(|| [words(["expect_variables", &container.name, &container.id, &record]), digests].concat())
     }
 
     /// Whether the server in `container` will start without any data of this machine, so that none can be lost.
@@ -359,6 +388,23 @@ fn leave_out(files: &mut Component, path: &Path) {
 
 fn words<'w>(words: impl IntoIterator<Item = &'w str>) -> Vec<String> {
     words.into_iter().map(str::to_owned).collect()
+}
+
+/// The call that makes `network` if it is missing.
+fn making(network: &ContainerNetwork) -> Vec<String> {
+    let mut call = words(["network", &network.name, &format!("--driver={}", network.driver)]);
+    for subnet in &network.subnets {
+        call.extend(
+            ["--subnet", "--gateway"]
+                .iter()
+                .zip(subnet.split(" via "))
+                .map(|(option, value)| format!("{option}={value}")),
+        );
+    }
+    call.extend(network.subnets.iter().any(|subnet| subnet.contains(':')).then(|| "--ipv6".to_owned()));
+    call.extend(network.is_internal.then(|| "--internal".to_owned()));
+    call.extend(network.options.iter().map(|(name, value)| format!("--opt={name}={value}")));
+    call
 }
 
 /// The options for those of `services` that are named several times.

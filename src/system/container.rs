@@ -13,8 +13,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::sys::command::{Input, Invocation};
-use crate::system::model::containers::{Container, Volume};
-use crate::system::parse::containers::{parse_containers, parse_volumes};
+use crate::system::model::containers::{Container, ContainerNetwork, Volume};
+use crate::system::parse::containers::{parse_containers, parse_networks, parse_volumes};
 
 const ANSWER_LIMIT: Duration = Duration::from_secs(120);
 const ANSWER_MAX_BYTES: usize = 64 << 20;
@@ -70,6 +70,11 @@ impl Runtime {
         let text = self.ask(&[&["volume", "inspect", "--"], names].concat())?.unwrap_or_default();
         parse_volumes(&text)
             .ok_or_else(|| format!("`{} volume inspect` printed invalid output", self.program()))
+    }
+
+    /// `None` for one of the runtime's own, and for one that is gone.
+    fn network(self, name: &str) -> Option<ContainerNetwork> {
+        parse_networks(&self.ask(&["network", "inspect", "--", name]).ok()??)?.pop()
     }
 
     /// The directory in which it keeps its volumes; `None` if it does not answer.

@@ -29,6 +29,7 @@ services:
     image: localhost/databases
     command: [sh, -c, 'test \$\$GREETING = hello && { test -e /new/here || cat /pages/a /photos/a /uploads/a; } && exec sleep 900']
     env_file: ../outside/web.env
+    environment: ['MOOD=\${MOOD:-calm}']
     network_mode: none
     container_name: web
     depends_on: [db]
@@ -73,13 +74,62 @@ END
     docker-compose -f shop/compose.yml up -d
     seen | diff before -
 
+    # A value that only the shell had is missed.
+    MOOD=glad docker-compose -f shop/compose.yml up -d -t 0; ends 0 $LB backup shop
+    $runtime stop -t 0 web; docker-compose -f shop/compose.yml up --no-start -t 0
+    ends 3 $LB rescue --target / --confirm $(uname -n); grep 'web now has other values of MOOD' told
+
     # A service that cannot start from its backup fails the drill.
     mv photos/a photos/b; ends 0 $LB backup shop
     ends 3 $LB drill; grep 'web does not stay up' told
 "#;
 
-fn play(runtime: &str) {
-    if !has_root() || !are_there(&["podman", "runc", "pg_ctlcluster", "mariadbd", "unshare"]) {
+/// A network that several projects share, as with a proxy in front of them, is made by none of them.
+const SHARED_NETWORK: &str = r#"
+    mkdir site
+    cat > site/compose.yml <<END
+services:
+  web: {image: localhost/databases, command: [sleep, '900'], container_name: web, networks: [default, proxy]}
+networks: {proxy: {external: true}}
+END
+    printf '%s\n' '[job.site]' 'compose = "./site"' > lifeboat.toml; export LIFEBOAT_CONFIG=$PWD/lifeboat.toml
+    seen() { docker network inspect --format '{{.Internal}} {{.IPAM.Config}} {{len .Containers}}' proxy; }
+    start old
+    docker network create --internal --subnet 10.7.0.0/24 --gateway 10.7.0.9 proxy
+    docker-compose -f site/compose.yml up -d; seen > before
+    ends 0 $LB backup site
+    stop; rm -r old site
+    for link in $(ip -o link | grep -o 'br-[0-9a-f]*' | sort -u); do ip link delete $link; done
+    start new
+    ends 0 $LB rescue --target / --confirm $(uname -n)
+    seen | diff before -
+"#;
+
+/// The project is reached by a link. It comes back only if the service is healthy on the volume that it had.
+const CHANGED: &str = r#"
+    mkdir release; ln -s release site
+    cat > site/compose.yml <<END
+services:
+  web:
+    image: localhost/databases
+    command: [sleep, '900']
+    container_name: web
+    network_mode: none
+    volumes: ['old:/data']
+    healthcheck: {test: [CMD, cat, /data/a], interval: 1s, retries: 2}
+volumes: {old: {}, new: {}}
+END
+    printf '%s\n' '[job.site]' 'compose = "./site"' > lifeboat.toml; export LIFEBOAT_CONFIG=$PWD/lifeboat.toml
+    lose() { ends 0 $LB backup site; test $(grep -c 'only the link' told) = 0; stop; rm -r $store site release; start $1; }
+    back() { ends $1 $LB rescue --target / --confirm $(uname -n); }
+    start first; docker-compose -f $PWD/site/compose.yml up -d
+    lose second; back 3; grep 'web fails its health check' told
+    $runtime exec web sh -c 'echo a > /data/a'; lose third; back 0
+    sed -i s#old:/#new:/# site/compose.yml; lose fourth; back 3; grep 'web had the volume site_old at /data' told
+"#;
+
+fn play(runtime: &str, script: &str) {
+    if !has_root() || !are_there(&["podman", "runc", "pg_ctlcluster", "mariadbd", "unshare", "ip"]) {
         return;
     }
     let Some(tools) = std::env::var_os("LIFEBOAT_TEST_DOCKER").map(PathBuf::from) else {
@@ -87,9 +137,9 @@ fn play(runtime: &str) {
     };
     let world = World::new();
     let program = world.command(&[]);
-    let script = format!("{}\nset -x\n{SCRIPT}", include_str!("../support/compose.sh"));
+    let script = format!("ip link set lo up\n{}\nset -x\n{script}", include_str!("../support/compose.sh"));
     let mut shell = Command::new("unshare");
-    shell.args(["--mount", "sh", "-c", &script]).current_dir(world.path("")).env_clear();
+    shell.args(["--mount", "--net", "sh", "-c", &script]).current_dir(world.path("")).env_clear();
     shell.envs(program.get_envs().filter_map(|(name, value)| Some((name, value?))));
     shell.env("LB", program.get_program()).env("PATH", "/usr/bin:/usr/sbin:/bin");
     shell.env("IMAGE", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/container-image"));
@@ -100,15 +150,25 @@ fn play(runtime: &str) {
 
 #[test]
 fn on_podman_a_project_comes_back_running_with_every_kind_of_volume() {
-    play("podman");
+    play("podman", SCRIPT);
 }
 
 #[test]
 fn on_docker_too() {
-    play("docker");
+    play("docker", SCRIPT);
+}
+
+#[test]
+fn a_project_has_not_come_back_if_it_is_unhealthy_or_on_another_volume() {
+    play("podman", CHANGED);
+}
+
+#[test]
+fn an_external_network_is_made_as_it_was() {
+    play("docker", SHARED_NETWORK);
 }
 
 #[test]
 fn through_the_docker_client_on_the_socket_of_podman_too() {
-    play("podman-socket");
+    play("podman-socket", SCRIPT);
 }

@@ -20,7 +20,7 @@ pub struct Sources {
     pub root: RootNode,
     /// Sources that do not exist.
     pub missing: Vec<(PathBuf, SysError)>,
-    /// Sources that are links to directories; only the link is backed up.
+    /// Sources that are links to directories outside the sources; only the link is backed up.
     pub links: Vec<PathBuf>,
 }
 
@@ -56,6 +56,8 @@ pub fn resolve(sources: &[PathBuf]) -> Result<Sources, BackupError> {
     }
     found.paths.sort();
     found.paths.dedup();
+    let is_taken = |real: PathBuf| found.paths.iter().any(|path| real.starts_with(path));
+    found.links.retain(|link| !link.canonicalize().is_ok_and(is_taken));
     Ok(found)
 }
 
@@ -122,6 +124,7 @@ mod tests {
         let found = resolve(&[base.join("link"), base.join("gone")]).unwrap();
         assert_eq!((&found.paths, &found.links), (&vec![base.join("link")], &vec![base.join("link")]));
         assert_eq!(found.missing.len(), 1);
+        assert!(resolve(&[base.join("link"), base.join("real")]).unwrap().links.is_empty());
         let found = resolve(&[base.join("link/")]).unwrap();
         assert_eq!((found.paths, found.links.len()), (vec![base.join("real")], 0));
         assert!(resolve(&[base.join("gone")]).is_err());

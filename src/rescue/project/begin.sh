@@ -20,12 +20,21 @@ volume() {
     fail "the volume $name has its files in $has, not in $place; remove it if it is empty, and repeat this"
 }
 
+# network NAME OPTION...: creates it unless it exists.
+network() {
+  name=$1
+  shift
+  "$runtime" network inspect "$name" > /dev/null 2>&1 || "$runtime" network create "$@" "$name" > /dev/null
+}
+
 # own DIRECTORY OWNER MODE
 own() { mkdir -p -- "$1" && chown -- "$2" "$1" && chmod -- "$3" "$1"; }
 
+is_podman() { "$runtime" version 2> /dev/null | grep -qi podman && command -v podman > /dev/null; }
+
 # first_mount CONTAINER...: podman gives a volume another owner when it first mounts it.
 first_mount() {
-  "$runtime" version 2> /dev/null | grep -qi podman && command -v podman > /dev/null || return 0
+  is_podman || return 0
   for name; do
     if podman init "$name" > /dev/null 2>&1; then podman stop --time 0 "$name" > /dev/null; fi
   done
@@ -42,6 +51,28 @@ expect_mount() {
   new=$(source_of "$1" "$2")
   [ "$(readlink -m -- "${new:-/nothing}")" = "$(readlink -m -- "$3")" ] ||
     fail "$1 had $3 at $2, and would now have ${new:-nothing}; create it with the variables that it had, and repeat this"
+}
+
+# expect_volume CONTAINER TARGET NAME: it differs too if the compose file was edited after the project's start.
+expect_volume() {
+  "$runtime" inspect --format '{{range .Mounts}}{{println .Destination .Name}}{{end}}' "$1" | grep -qxF -- "$2 $3" ||
+    fail "$1 had the volume $3 at $2, and would now have another; its files are restored: name it in the compose file, and start the project"
+}
+
+# expect_variables CONTAINER SALT RECORD NAME=DIGEST...
+expect_variables() {
+  name=$1 salt=$2 record=$3 others=''
+  shift 3
+  has=$("$runtime" inspect --format '{{range .Config.Env}}{{println .}}{{end}}' "$name")
+  for one; do
+    digest=$({
+      printf %s "$salt"
+      printf '%s\n' "$has" | while IFS= read -r line; do case $line in "${one%=*}="*) printf '%s\n' "$line" ;; esac; done
+    } | sha256sum)
+    [ "${digest%% *}" = "${one##*=}" ] || others="$others ${one%=*}"
+  done
+  [ -z "$others" ] ||
+    fail "$name now has other values of$others; start it again with those that it had, which are in $record of the snapshot"
 }
 
 # hand_over VOLUME PLACE CONTAINER TARGET: moves the files into the volume that the container has at TARGET.
@@ -80,7 +111,26 @@ expect_running() {
   esac
 }
 
+# health_of CONTAINER: nothing if it has no health check. podman has the state under either of two names.
+health_of() {
+  for field in Health Healthcheck; do
+    "$runtime" inspect --format "{{if .State.Running}}{{with .State.$field}}{{.Status}}{{end}}{{end}}" "$1" 2> /dev/null && break
+  done || :
+}
+
+# A health check that has no verdict after three minutes is not waited for.
 stay_up() {
   sleep 5
-  for name; do expect_running "$name"; done
+  end=$(($(date +%s) + 180))
+  for name; do
+    while [ "$(health_of "$name")" = starting ] && [ "$(date +%s)" -lt "$end" ]; do
+      # Without systemd, nothing else runs it.
+      if is_podman && [ ! -d /run/systemd/system ]; then podman healthcheck run "$name" > /dev/null 2>&1 || :; fi
+      sleep 2
+    done
+  done
+  for name; do
+    expect_running "$name"
+    [ "$(health_of "$name")" != unhealthy ] || fail "the container $name fails its health check"
+  done
 }

@@ -13,12 +13,14 @@ use crate::sys::mounts::Mounts;
 use crate::system::container::named::Named;
 use crate::system::container::record::{Backing, ProjectContributor, Record, SavedVolume, Top};
 use crate::system::container::{ContainerError, Runtime, first};
-use crate::system::model::containers::{Container, ContainerMount, Volume};
+use crate::system::model::containers::{Container, ContainerMount, ContainerNetwork, Volume};
 
 /// The label that Docker Compose and podman-compose both give their containers, and the stem of the others.
 const PROJECT: &str = "com.docker.compose.project";
 /// Mounts that give a container a view of the machine, and hold nothing of the project.
 const MACHINE: [&str; 7] = ["/proc", "/sys", "/dev", "/run", "/var/run", "/etc/localtime", "/etc/timezone"];
+/// The places below those that have files of their own.
+const DATA: [&str; 2] = ["/dev/shm", "/run/media"];
 /// Directories that hold far more than the project, if they are mounted whole.
 const WHOLE: [&str; 4] = ["/", "/var/lib/docker", "/var/lib/docker/containers", "/var/lib/containers"];
 /// How far below its mount a data directory is looked for: PostgreSQL's image has it in `18/docker`.
@@ -77,6 +79,7 @@ impl Project {
             };
             record.volumes.push(SavedVolume { top: path.map(|path| Top::of(path.as_ref())), volume });
         }
+        record.networks = self.external_networks(&record.name).map_err(ContainerError)?;
         let mut named = Named::default();
         match &record.directory {
             Some(directory) => record.compose_files.iter().for_each(|file| named.add(file, directory)),
@@ -104,7 +107,11 @@ impl Project {
         paths.extend(led_away(&paths));
         paths.sort();
         paths.dedup_by(|later, earlier| later.starts_with(earlier));
-        Ok(ProjectContributor { record: Record { paths, ..record }, warnings, lacks })
+        Ok(ProjectContributor {
+            record: Record { paths, open_variables: named.open_variables, ..record },
+            warnings,
+            lacks,
+        })
     }
 
     /// The record, still without paths and volumes.
@@ -124,8 +131,10 @@ impl Project {
             directory: first.and_then(directory),
             compose_files: files("config_files"),
             environment_files: files("environment_file"),
+            open_variables: BTreeSet::new(),
             paths: Vec::new(),
             volumes: Vec::new(),
+            networks: Vec::new(),
             dumped: dumped.iter().filter_map(data).collect(),
             containers,
         }
@@ -143,6 +152,18 @@ impl Project {
         let names: BTreeSet<&str> =
             used.map(|mount| mount.source.as_str()).chain(own.split_whitespace()).collect();
         self.runtime.volumes(&Vec::from_iter(names))
+    }
+
+    fn external_networks(&self, name: &str) -> Result<Vec<ContainerNetwork>, String> {
+        let used: BTreeSet<&String> =
+            self.containers.iter().flat_map(|container| &container.networks).collect();
+        let mut networks: Vec<_> = used.into_iter().filter_map(|one| self.runtime.network(one)).collect();
+        if !networks.is_empty() {
+            let filter = format!("label={PROJECT}={name}");
+            let own = self.runtime.ask(&["network", "ls", "--format", "{{.Name}}", "--filter", &filter])?;
+            networks.retain(|network| own.iter().flat_map(|own| own.lines()).all(|own| own != network.name));
+        }
+        Ok(networks)
     }
 
     /// The data directory of the server of `family` that runs in the container `name`.
@@ -201,10 +222,11 @@ fn own_files(container: &Container) -> Vec<PathBuf> {
     files.chain(directory(container).filter(|dir| holds_data(dir))).collect()
 }
 
-/// Where those of `paths` really are that a link leads out of another one, which would be saved with the link alone.
+/// Where those of `paths` really are of which a link alone would be saved.
 fn led_away(paths: &[PathBuf]) -> Vec<PathBuf> {
     let away = |path: &PathBuf| {
-        let top = paths.iter().filter(|top| path.starts_with(top)).min()?.canonicalize().ok()?;
+        let top = paths.iter().filter(|top| path.starts_with(top)).min()?;
+        let top = top.parent()?.canonicalize().ok()?.join(top.file_name()?);
         path.canonicalize().ok().filter(|real| !real.starts_with(top) && holds_data(real))
     };
     paths.iter().filter_map(away).collect()
@@ -216,7 +238,7 @@ fn has_entries(directory: &Path) -> bool {
 
 fn holds_data(path: &Path) -> bool {
     let is_special = |kind: fs::FileType| kind.is_socket() || kind.is_char_device() || kind.is_block_device();
-    (path.starts_with("/dev/shm") || !MACHINE.iter().any(|place| path.starts_with(place)))
+    (DATA.iter().any(|place| path.starts_with(place)) || !MACHINE.iter().any(|place| path.starts_with(place)))
         && !WHOLE.iter().any(|place| path == Path::new(place))
         && !path.metadata().is_ok_and(|found| is_special(found.file_type()))
 }

@@ -19,6 +19,8 @@ pub struct Named {
     pub files: BTreeSet<PathBuf>,
     /// Compose files that cannot be read, and names with a variable that no `.env` sets.
     pub unknown: BTreeSet<String>,
+    /// The variables of services whose values may come from the shell that runs compose.
+    pub open_variables: BTreeSet<String>,
 }
 
 impl Named {
@@ -31,6 +33,7 @@ impl Named {
         };
         let mut found = Vec::new();
         documents.iter().for_each(|document| search(document, "", &mut found));
+        self.open_variables.extend(documents.iter().flat_map(open_variables));
         let variables = read_text(&directory.join(".env"), FILE_MAX_BYTES)
             .map(|text| assignments(&text))
             .unwrap_or_default();
@@ -70,6 +73,33 @@ fn search<'y>(value: &'y Yaml, key: &str, found: &mut Vec<(&'y str, bool)>) {
     }
 }
 
+/// The variables in `environment` of each service that have no value, or one with `$`.
+fn open_variables(document: &Yaml) -> Vec<String> {
+    fn entries(value: &Yaml) -> Vec<(&str, bool)> {
+        match value {
+            Yaml::String(line) => {
+                vec![line.split_once('=').map_or((line, true), |(name, value)| (name, value.contains('$')))]
+            }
+            Yaml::Array(items) => items.iter().flat_map(entries).collect(),
+            Yaml::Hash(table) => table
+                .iter()
+                .flat_map(|(name, value)| match name.as_str().unwrap_or_default() {
+                    "<<" => entries(value),
+                    name => {
+                        vec![(name, value.is_null() || value.as_str().is_some_and(|text| text.contains('$')))]
+                    }
+                })
+                .collect(),
+            _ => Vec::new(),
+        }
+    }
+    let services = document["services"].as_hash().into_iter().flat_map(|table| table.values());
+    let all = services
+        .flat_map(|service| [&service["environment"], &service["<<"]["environment"]])
+        .flat_map(entries);
+    all.filter(|(_, is_open)| *is_open).map(|(name, _)| name.to_owned()).collect()
+}
+
 /// `name` with the values of `${NAME}` and `${NAME:-default}`; `None` if one has none.
 fn filled(name: &str, variables: &[(String, String)]) -> Option<String> {
     let Some((before, rest)) = name.split_once("${") else {
@@ -94,8 +124,9 @@ mod tests {
         let area = tempfile::tempdir().unwrap();
         let top = area.path().canonicalize().unwrap();
         let main = "include: [{path: ../b/more.yml}]\nsecrets: {key: {file: '${KEYS}/key'}}\nservices:\n  web:\n    \
-            env_file: [{path: '../${STAGE:-live}.env'}, $UNSET/x]\n    environment: {file: ../other}\n    working_dir: ../other";
-        let more = "include: [../a/compose.yml]\nservices: {db: {env_file: db.env}}";
+            env_file: [{path: '../${STAGE:-live}.env'}, $UNSET/x]\n    environment: {file: ../other, A: $X, <<: {B: }}\n    working_dir: ../other";
+        let more =
+            "include: [../a/compose.yml]\nservices: {db: {env_file: db.env, environment: [C, D=1, E=$X]}}";
         let files = [
             ("a/compose.yml", main),
             ("a/.env", "KEYS=../k"),
@@ -111,6 +142,7 @@ mod tests {
         let mut named = Named::default();
         named.add(&top.join("a/compose.yml"), &top.join("a"));
         assert_eq!(named.files, files.map(|(name, _)| top.join(name)).into());
+        assert_eq!(Vec::from_iter(named.open_variables), ["A", "B", "C", "E"]);
         assert_eq!(named.unknown, ["$UNSET/x".to_owned()].into());
     }
 }

@@ -3,6 +3,7 @@
 //! The files of a volume are saved under the path that they had. The record says whose they are, so that a rescue can
 //! put them wherever the new runtime keeps that volume.
 
+use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
@@ -12,7 +13,7 @@ use crate::repo::snapshot::attachment::{
     AttachedFile, Attachment, ContributeError, Contributor, Necessity, Sink,
 };
 use crate::system::container::Runtime;
-use crate::system::model::containers::{Container, Volume};
+use crate::system::model::containers::{Container, ContainerNetwork, Volume};
 
 pub const KIND: &str = "project";
 pub const DIRECTORY: &str = "/.lifeboat/project";
@@ -28,10 +29,16 @@ pub struct Record {
     pub directory: Option<PathBuf>,
     pub compose_files: Vec<PathBuf>,
     pub environment_files: Vec<PathBuf>,
+    /// The variables of services whose values may have come from the shell that ran compose.
+    #[serde(default)]
+    pub open_variables: BTreeSet<String>,
     /// All that was to be saved of it.
     pub paths: Vec<PathBuf>,
     pub containers: Vec<Container>,
     pub volumes: Vec<SavedVolume>,
+    /// The networks that its containers are in, and that compose has not made for it.
+    #[serde(default)]
+    pub networks: Vec<ContainerNetwork>,
     /// Data directories that are left out, because their servers are dumped; each with its container.
     pub dumped: Vec<(String, Top)>,
 }
