@@ -107,12 +107,19 @@ impl Scope {
         nested.chain(fates.into_iter().map(|(point, fate)| (point.to_owned(), fate))).collect()
     }
 
-    /// The subvolumes of btrfs that no mount shows and no pattern names, as paths from the top of their file systems.
+    /// What no mount shows and no pattern names: subvolumes of btrfs, as paths from the top of their file systems, and
+    /// `/UUID=…` for the rest of a file system of which only directories are mounted.
     pub fn hidden(&self, storage: &Storage) -> Vec<String> {
         let mut paths = Vec::new();
+        // A container is given directories of disks that are not its own.
+        let is_root = |mount: &Mount| mount.target == "/" && (mount.fs_root == "/" || mount.fs_type == "btrfs");
+        let is_machine = storage.mounts.iter().any(|mount| is_root(mount) && mount.device.is_some());
         for device in &storage.devices {
             let Some(Content::FileSystem(fs)) = &device.content else { continue };
             let mounts = || storage.mounts.iter().filter(|mount| mount.device.as_ref() == Some(&device.key));
+            if is_machine && fs.fs_type != "btrfs" && mounts().next().is_some() && mounts().all(|mount| mount.fs_root != "/") {
+                paths.extend(fs.uuid.iter().map(|uuid| format!("/UUID={uuid}")));
+            }
             // One above a mounted one only holds that.
             let is_shown = |path: &String| {
                 mounts().any(|mount| {
@@ -226,6 +233,21 @@ mod tests {
             Scope { rules: filter.kept().unwrap(), ..Scope::default() }.hidden(&storage),
             ["/@vm-snapshots"]
         );
+    }
+
+    #[test]
+    fn the_rest_of_a_file_system_is_named_if_only_a_directory_is_mounted() {
+        let hidden = |roots: [&str; 2]| {
+            let content = Content::FileSystem(FileSystem { uuid: Some("1".into()), ..FileSystem::default() });
+            let mount = |target: &str, key: &str, root: &str| Mount { target: target.into(), device: Some(key.into()), fs_root: root.into(), ..Mount::default() };
+            Scope::default().hidden(&Storage {
+                devices: vec![Device { key: "b".into(), content: Some(content), ..Device::default() }],
+                mounts: vec![mount("/", "a", roots[0]), mount("/var/www", "b", roots[1])],
+                ..Storage::default()
+            })
+        };
+        assert_eq!(hidden(["/", "/www"]), ["/UUID=1"]);
+        assert!(hidden(["/", "/"]).is_empty() && hidden(["/guest", "/www"]).is_empty());
     }
 
     #[test]

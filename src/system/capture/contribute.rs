@@ -83,9 +83,11 @@ impl SystemContributor {
                 "{word} is not saved, so a rebuilt machine would lack it: {why}; {remedy}, or leave it out with --exclude {word}"
             ));
         }
-        for word in self.scope.hidden(storage).iter().map(printed) {
+        for path in self.scope.hidden(storage) {
+            let what = if path.starts_with("/UUID=") { "the top directory of" } else { "the subvolume" };
+            let word = printed(&path);
             sink.lack(&format!(
-                "the subvolume {word} is not saved, for it is mounted nowhere; mount it, or leave it out with --exclude {word}"
+                "{what} {word} is not saved, for it is mounted nowhere; mount it, or leave it out with --exclude {word}"
             ));
         }
         spared

@@ -14,7 +14,7 @@ fn is_kept(mount: &Mount) -> bool {
     let kind = mount.fs_type.as_str();
     !mounts::KERNEL_KINDS.contains(&kind)
         && !["autofs", "ramfs"].contains(&kind)
-        && Mount::is_recorded_at(&mount.target)
+        && mount.is_recorded()
 }
 
 pub fn parse_findmnt(output: &str) -> Option<Vec<Mount>> {

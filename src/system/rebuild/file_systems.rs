@@ -205,6 +205,11 @@ fn xfs(fs: &FileSystem) -> Vec<String> {
     if let Some(bytes) = fs.options.get("inode_bytes") {
         parts.entry("-i").or_default().push(format!("size={bytes}"));
     }
+    // `sunit` and `swidth` in fstab need a file system that was made with stripes.
+    let blocks = |name| fs.options.get(name)?.parse::<u64>().ok().filter(|blocks| *blocks > 0);
+    if let (Some(unit), Some(width), Some(bytes)) = (blocks("stripe_unit_blocks"), blocks("stripe_width_blocks"), fs.block_bytes) {
+        parts.entry("-d").or_default().push(format!("su={},sw={}", unit * u64::from(bytes), width / unit));
+    }
     // If no features were captured, use the defaults of `mkfs`.
     for (name, option) in XFS_FEATURES.iter().filter(|_| !fs.features.is_empty()) {
         let is_on = fs.features.iter().any(|feature| feature == name);

@@ -15,6 +15,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::scratch::Scratch;
 use crate::health::record::Records;
+use crate::sys::child::Ending;
 use crate::sys::command::{Finished, Input};
 use crate::sys::file::{atomic_write, read_bounded};
 use crate::text::{escape, format};
@@ -50,7 +51,11 @@ pub fn compare(context: &Context) -> Result<(), Failure> {
             .to_vec();
         words.push(scratch.path.clone().into());
         words.extend(files.iter().flat_map(|file| ["--include".into(), escape::glob(file).into()]));
-        done(call(words, Input::Nothing, false, context)?, "restore")?;
+        let restored = call(words, Input::Nothing, false, context)?;
+        // The scratch directory may not hold every attribute. The contents decide.
+        if restored.ending != Ending::Exited(ErrorKind::Partial.exit_status().into()) {
+            done(restored, "restore")?;
+        }
         for file in &files {
             let back = read_bounded(&scratch.path.join(file.trim_start_matches('/')), FILE_MAX_BYTES)?;
             let is_changed = |now: fs::Metadata| now.ctime() >= began;

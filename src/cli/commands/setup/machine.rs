@@ -35,7 +35,7 @@ pub fn job(url: &str, context: &Context) -> Result<(Vec<PathBuf>, String), Failu
         let path = Path::new(&point);
         // A disk that is only plugged in, or is there for the backups, is no part of the machine.
         let is_listed = storage.fstab.iter().any(|entry| entry.target == point);
-        let is_apart = ["/mnt", "/media"].iter().any(|place| path.starts_with(place))
+        let is_apart = ["/mnt", "/media", "/run/media"].iter().any(|place| path.starts_with(place))
             && (!is_listed || holder == Some(path));
         if fate == Fate::Unmounted || is_apart {
             let why = if is_apart {
