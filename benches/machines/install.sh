@@ -136,6 +136,9 @@ printf %b "$fstab" > etc/fstab
 printf %b "$crypttab" > etc/crypttab
 [ "$layout" != raid ] || mdadm --detail --scan >> etc/mdadm/mdadm.conf
 echo lost > etc/hostname
+# An emulated processor that shares its core needs longer than systemd waits.
+mkdir -p etc/systemd/system.conf.d
+printf '%s\n' '[Manager]' DefaultTimeoutStartSec=600 DefaultDeviceTimeoutSec=600 > etc/systemd/system.conf.d/slow.conf
 printf '%s\n' GRUB_TIMEOUT=0 GRUB_TERMINAL=console 'GRUB_CMDLINE_LINUX="console=ttyS0 quiet mitigations=off"' > etc/default/grub
 for directory in dev proc sys run; do mount --bind "/$directory" "$directory"; done
 [ "$layout" != raid ] && [ "$layout" != luks ] || chroot . update-initramfs -u
