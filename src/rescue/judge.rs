@@ -189,7 +189,7 @@ pub fn judge_dumps(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
         if rehearsal.uses(snapshot) {
             rehearsal.check(&check_of(&dump));
             if steps.iter().all(|one| one.record.is_done()) {
-                count_loaded(&dump, &steps, rehearsal);
+                count_loaded(&dump, &steps, plan.content.target.kind == TargetKind::BareMetal, rehearsal);
             } else {
                 note_unloaded(plan, &dump, &steps, rehearsal);
             }
@@ -245,8 +245,8 @@ fn note_unloaded(plan: &Plan, dump: &str, steps: &[Attempt<'_>], rehearsal: &mut
     }
 }
 
-/// Adds what was compared of `dump`, all of whose steps are done.
-fn count_loaded(dump: &str, steps: &[Attempt<'_>], rehearsal: &mut Rehearsal) {
+/// Adds what was compared of `dump`, all of whose steps are done. A rebuild loads no dump whole but into a file.
+fn count_loaded(dump: &str, steps: &[Attempt<'_>], is_rebuild: bool, rehearsal: &mut Rehearsal) {
     let check = check_of(dump);
     let has = |is: fn(&Task) -> bool| steps.iter().any(|one| is(one.task));
     let mut actions = steps.iter().filter_map(|one| match &one.step.work {
@@ -261,7 +261,9 @@ fn count_loaded(dump: &str, steps: &[Attempt<'_>], rehearsal: &mut Rehearsal) {
         rehearsal.compared.rows += actions.filter_map(|(_, action)| action.rows).sum::<u64>();
         rehearsal.not_compared.push(left_out(&check, has_rows));
     } else if has(|task| *task == Task::Whole)
-        && (has(|task| *task == Task::Server) || actions.any(|(_, action)| action.writes.is_some()))
+        && (is_rebuild
+            || has(|task| *task == Task::Server)
+            || actions.any(|(_, action)| action.writes.is_some()))
     {
         // A database that becomes files is compared as it is loaded.
         rehearsal.compared.databases += 1;

@@ -46,6 +46,12 @@ pub fn nested(storage: &Storage) -> Vec<String> {
     points
 }
 
+/// Whether another file system was mounted on the same point after `mount`.
+fn is_covered(storage: &Storage, mount: &Mount) -> bool {
+    let last = storage.mounts.iter().rfind(|other| other.target == mount.target);
+    mount.target != "/" && last.is_some_and(|last| last.device != mount.device)
+}
+
 /// True for a subvolume where snapper and Timeshift keep their copies.
 fn is_copy(path: &str) -> bool {
     let is_snappers =
@@ -108,16 +114,21 @@ impl Scope {
     }
 
     /// What no mount shows and no pattern names: subvolumes of btrfs, as paths from the top of their file systems, and
-    /// `/UUID=…` for the rest of a file system of which only directories are mounted.
+    /// `/UUID=…` for a file system of which only directories are mounted, or over which another one is.
     pub fn hidden(&self, storage: &Storage) -> Vec<String> {
         let mut paths = Vec::new();
         // A container is given directories of disks that are not its own.
-        let is_root = |mount: &Mount| mount.target == "/" && (mount.fs_root == "/" || mount.fs_type == "btrfs");
+        let is_root =
+            |mount: &Mount| mount.target == "/" && (mount.fs_root == "/" || mount.fs_type == "btrfs");
         let is_machine = storage.mounts.iter().any(|mount| is_root(mount) && mount.device.is_some());
         for device in &storage.devices {
             let Some(Content::FileSystem(fs)) = &device.content else { continue };
             let mounts = || storage.mounts.iter().filter(|mount| mount.device.as_ref() == Some(&device.key));
-            if is_machine && fs.fs_type != "btrfs" && mounts().next().is_some() && mounts().all(|mount| mount.fs_root != "/") {
+            if is_machine
+                && fs.fs_type != "btrfs"
+                && mounts().next().is_some()
+                && mounts().all(|mount| mount.fs_root != "/" || is_covered(storage, mount))
+            {
                 paths.extend(fs.uuid.iter().map(|uuid| format!("/UUID={uuid}")));
             }
             // One above a mounted one only holds that.
@@ -236,18 +247,28 @@ mod tests {
     }
 
     #[test]
-    fn the_rest_of_a_file_system_is_named_if_only_a_directory_is_mounted() {
-        let hidden = |roots: [&str; 2]| {
+    fn the_rest_of_a_file_system_is_named_if_no_mount_shows_its_top() {
+        let hidden = |roots: [&str; 2], other: &str| {
             let content = Content::FileSystem(FileSystem { uuid: Some("1".into()), ..FileSystem::default() });
-            let mount = |target: &str, key: &str, root: &str| Mount { target: target.into(), device: Some(key.into()), fs_root: root.into(), ..Mount::default() };
+            let mount = |target: &str, key: &str, root: &str| Mount {
+                target: target.into(),
+                device: Some(key.into()),
+                fs_root: root.into(),
+                ..Mount::default()
+            };
             Scope::default().hidden(&Storage {
                 devices: vec![Device { key: "b".into(), content: Some(content), ..Device::default() }],
-                mounts: vec![mount("/", "a", roots[0]), mount("/var/www", "b", roots[1])],
+                mounts: vec![
+                    mount("/", "a", roots[0]),
+                    mount("/var/www", "b", roots[1]),
+                    mount(other, "c", "/"),
+                ],
                 ..Storage::default()
             })
         };
-        assert_eq!(hidden(["/", "/www"]), ["/UUID=1"]);
-        assert!(hidden(["/", "/"]).is_empty() && hidden(["/guest", "/www"]).is_empty());
+        assert_eq!(hidden(["/", "/www"], "/srv"), ["/UUID=1"]);
+        assert_eq!(hidden(["/", "/"], "/var/www"), ["/UUID=1"]);
+        assert!(hidden(["/", "/"], "/srv").is_empty() && hidden(["/guest", "/www"], "/srv").is_empty());
     }
 
     #[test]

@@ -87,7 +87,7 @@ impl SystemContributor {
             let what = if path.starts_with("/UUID=") { "the top directory of" } else { "the subvolume" };
             let word = printed(&path);
             sink.lack(&format!(
-                "{what} {word} is not saved, for it is mounted nowhere; mount it, or leave it out with --exclude {word}"
+                "{what} {word} is not saved, for no mount shows it; mount it, or leave it out with --exclude {word}"
             ));
         }
         spared

@@ -166,6 +166,13 @@ impl BootPlanner<'_> {
             paths,
             grub: loader.filter(|loader| loader.name == "grub").map(|loader| self.grub_file(loader)),
             efi: efi.map(|loader| loader.efi_directory.as_deref().unwrap_or(EFI_DIRECTORY).to_owned()),
+            kernels: stack
+                .state
+                .boot
+                .kernels
+                .iter()
+                .filter_map(|kernel| kernel.image.clone().zip(kernel.initramfs.clone()))
+                .collect(),
             has_loader: loader.is_some(),
         }
     }

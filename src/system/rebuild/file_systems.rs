@@ -207,7 +207,9 @@ fn xfs(fs: &FileSystem) -> Vec<String> {
     }
     // `sunit` and `swidth` in fstab need a file system that was made with stripes.
     let blocks = |name| fs.options.get(name)?.parse::<u64>().ok().filter(|blocks| *blocks > 0);
-    if let (Some(unit), Some(width), Some(bytes)) = (blocks("stripe_unit_blocks"), blocks("stripe_width_blocks"), fs.block_bytes) {
+    if let (Some(unit), Some(width), Some(bytes)) =
+        (blocks("stripe_unit_blocks"), blocks("stripe_width_blocks"), fs.block_bytes)
+    {
         parts.entry("-d").or_default().push(format!("su={},sw={}", unit * u64::from(bytes), width / unit));
     }
     // If no features were captured, use the defaults of `mkfs`.

@@ -34,6 +34,9 @@ pub struct Inspection {
     pub grub: Option<String>,
     /// Where the EFI system partition is mounted, if UEFI starts the machine.
     pub efi: Option<String>,
+    /// The kernels that had an initial RAM disk, each with that.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kernels: Vec<(String, String)>,
     /// False if no boot loader was installed, so that only the tables are looked at.
     pub has_loader: bool,
 }
@@ -137,6 +140,11 @@ impl Inspector<'_> {
         if !files.iter().any(|file| self.first_entry(file)) && !has_whole_kernel {
             self.faults.push("the boot loader has no entry that starts a kernel".into());
         }
+        for (kernel, initramfs) in &self.asked.kernels {
+            if self.has(kernel) && !self.has(initramfs) {
+                self.faults.push(format!("{kernel} lacks its initial RAM disk {initramfs}"));
+            }
+        }
         if !["/sbin/init", "/usr/sbin/init", "/usr/lib/systemd/systemd"].iter().any(|init| self.has(init)) {
             self.faults.push("there is no /sbin/init".into());
         }
@@ -205,6 +213,7 @@ mod tests {
             ("boot/grub/grub.cfg", GRUB),
             ("boot/vmlinuz-6", ""),
             ("boot/initrd-6", ""),
+            ("boot/ramdisk", ""),
             ("boot/efi/EFI/BOOT/BOOTX64.EFI", ""),
             ("sbin/init", ""),
         ] {
@@ -217,6 +226,7 @@ mod tests {
             paths: vec!["/dev/mapper/vg-root".into()],
             grub: Some("/boot/grub/grub.cfg".into()),
             efi: Some("/boot/efi".into()),
+            kernels: vec![("/boot/vmlinuz-6".into(), "/boot/ramdisk".into())],
             has_loader: true,
             ..Inspection::default()
         };
@@ -234,6 +244,7 @@ mod tests {
             ("@/boot/initrd-6", "initrd-5", "names /initrd-5, which is not there"),
             ("boot/grub/grub.cfg", "elsewhere", "no entry"),
             ("boot/efi/EFI/BOOT/BOOTX64.EFI", "elsewhere", "no program for the firmware"),
+            ("boot/ramdisk", "elsewhere", "lacks its initial RAM disk"),
             ("sbin/init", "elsewhere", "no /sbin/init"),
         ] {
             let found = faults(old, new);
