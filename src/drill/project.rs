@@ -62,6 +62,13 @@ pub fn add(file: &mut PlanFile, record: &Record, snapshot: &Snapshot, rehearsal:
     let mut commands = vec![call(["begin"].into_iter().chain(hosts).collect())];
     for (container, _, image, options) in &services {
         let mut words = vec!["start", &container.name, server.as_deref().unwrap_or_default()];
+        let long = long_variables(container);
+        if !long.is_empty() {
+            let export =
+                |(name, value): &(&str, &str)| format!("export {name}='{}'\n", value.replace('\'', r"'\''"));
+            commands.push(call(vec!["keep"]).reads(long.iter().map(export).collect::<String>()));
+        }
+        words.extend(long.iter().flat_map(|(name, _)| ["--env", name]));
         words.extend(options.iter().map(String::as_str).chain([image.as_str()]));
         words.extend(container.entrypoint.iter().skip(1).chain(&container.command).map(String::as_str));
         // Passed as input, where other users of this machine cannot read it.
@@ -79,6 +86,14 @@ pub fn add(file: &mut PlanFile, record: &Record, snapshot: &Snapshot, rehearsal:
             .chain(services.iter().map(|(container, ..)| container.name.as_str()))
             .collect(),
     ));
+    let ran = services.iter().filter(|(container, ..)| container.is_running);
+    commands.push(call(
+        ["expect_running"].into_iter().chain(ran.map(|(container, ..)| container.name.as_str())).collect(),
+    ));
+    rehearsal.not_compared.push(format!(
+        "the health checks of {}, and its services after their first five seconds",
+        record.name
+    ));
     let title = format!("start the services of {}, without a network", record.name);
     let action = Action {
         volatile: true,
@@ -92,6 +107,16 @@ pub fn add(file: &mut PlanFile, record: &Record, snapshot: &Snapshot, rehearsal:
         ..Component::new(KIND, file.component.keys().cloned())
     };
     file.component.insert(KIND.into(), component);
+}
+
+/// The variables that no file of variables can hold. Names in small letters are left to the script.
+fn long_variables(container: &Container) -> Vec<(&str, &str)> {
+    let is_plain = |name: &str| {
+        name.starts_with(|first: char| first.is_ascii_uppercase())
+            && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+    };
+    let all = container.environment.iter().filter_map(|(name, value)| Some((name.as_str(), value.expose()?)));
+    all.filter(|(name, value)| value.contains('\n') && is_plain(name)).collect()
 }
 
 /// The options that run `container` on the files below `root`; `None` if it needs more than the snapshot has.

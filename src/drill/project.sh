@@ -32,6 +32,8 @@ start() {
   name=$1 first=${2:-$(cat -- "$own/first" 2> /dev/null || :)}
   shift 2
   cat > "$own/variables"
+  # shellcheck source=/dev/null
+  [ ! -e "$own/long" ] || { . "$own/long" && rm -- "$own/long"; }
   for word; do
     case $word in --volume="$root"/*)
       # A link in the snapshot could lead to this machine's own files.
@@ -49,6 +51,15 @@ start() {
     break
   done
   [ -n "$first" ] || [ "$("$runtime" inspect --format '{{.State.Running}}' "$stem$name")" != true ] || echo "$stem$name" > "$own/first"
+}
+
+# keep: the input exports the variables of several lines that the next service has.
+keep() { (umask 077 && cat > "$own/long"); }
+
+expect_running() {
+  for name; do
+    [ "$("$runtime" inspect --format '{{.State.Running}}' "$stem$name")" = true ] || fail "$name does not stay up: $(said "$name")"
+  done
 }
 
 # stay_up NAME...: one that has started before what it needs gets a second try.

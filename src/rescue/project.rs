@@ -84,6 +84,9 @@ impl Project {
             );
             return None;
         };
+        for name in &record.orphans {
+            tell(name, "it was not created, because no compose file has its service".into());
+        }
         let mut places = Vec::new();
         for SavedVolume { volume, top } in &record.volumes {
             let user = record.user_of(volume).filter(|_| volume.is_anonymous());
@@ -229,6 +232,10 @@ impl Project {
                 with(&["up", "-d", "--no-recreate"], wanted().map(|container| container.service()).collect()),
                 words(check),
             ];
+            let ran = wanted().filter(|container| container.is_running);
+            calls.push(words(
+                ["expect_no_end"].into_iter().chain(ran.map(|container| container.name.as_str())),
+            ));
             calls.extend(self.record.containers.iter().filter_map(|one| self.expecting_variables(one)));
             fresh.push(start);
             added.push((
@@ -326,7 +333,8 @@ impl Project {
             volumes.any(|volume| volume.name == mount.source && !volume.is_anonymous())
         };
         for one in &self.record.containers {
-            let call = |mount: &ContainerMount| words(["expect_volume", &one.name, &mount.target, &mount.source]);
+            let call =
+                |mount: &ContainerMount| words(["expect_volume", &one.name, &mount.target, &mount.source]);
             calls.extend(one.mounts.iter().filter(named).map(call));
         }
         calls.push(words(

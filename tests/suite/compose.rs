@@ -27,9 +27,9 @@ include: [../outside/more.yml]
 services:
   web:
     image: localhost/databases
-    command: [sh, -c, 'test \$\$GREETING = hello && { test -e /new/here || cat /pages/a /photos/a /uploads/a; } && exec sleep 900']
+    command: [sh, -c, 'test \$\$GREETING = hello && test -n "\$\$KEY" && { test -e /new/here || cat /pages/a /photos/a /uploads/a; } && exec sleep 900']
     env_file: ../outside/web.env
-    environment: ['MOOD=\${MOOD:-calm}']
+    environment: ['MOOD=\${MOOD:-calm}', "KEY=it's\nlong"]
     network_mode: none
     container_name: web
     depends_on: [db]
@@ -125,7 +125,11 @@ END
     start first; docker-compose -f $PWD/site/compose.yml up -d
     lose second; back 3; grep 'web fails its health check' told
     $runtime exec web sh -c 'echo a > /data/a'; lose third; back 0
-    sed -i s#old:/#new:/# site/compose.yml; lose fourth; back 3; grep 'web had the volume site_old at /data' told
+    echo 'services: {gone: {image: localhost/databases, command: [sleep, "900"], network_mode: none}}' > more.yml
+    docker-compose -f $PWD/site/compose.yml -f more.yml up -d gone; rm more.yml
+    lose fourth; back 3; grep 'no compose file has its service' told; $runtime exec web cat /data/a
+    sed -i "s#sleep, '900'#'true'#" site/compose.yml; lose fifth; back 3; grep 'web does not stay up' told
+    sed -i s#old:/#new:/# site/compose.yml; lose sixth; back 3; grep 'web had the volume site_old at /data' told
 "#;
 
 fn play(runtime: &str, script: &str) {

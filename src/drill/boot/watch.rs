@@ -206,7 +206,8 @@ fn plain(text: &str) -> String {
 mod tests {
     #[test]
     fn only_a_prompt_on_a_living_machine_counts() {
-        let consoles = ["web1 login: [5.1] late", "Last login: Mon", "web1 login:\nKernel panic - not syncing"];
+        let consoles =
+            ["web1 login: [5.1] late", "Last login: Mon", "web1 login:\nKernel panic - not syncing"];
         assert_eq!(consoles.map(super::asks_for_login), [true, false, false]);
     }
 

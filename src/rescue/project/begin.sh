@@ -111,6 +111,13 @@ expect_running() {
   esac
 }
 
+# expect_no_end CONTAINER...: these ran when they were saved, so even an end without an error is one too many.
+expect_no_end() {
+  for name; do
+    [ "$("$runtime" inspect --format '{{.State.Running}}' "$name")" = true ] || fail "the container $name does not stay up: it has ended with 0"
+  done
+}
+
 # health_of CONTAINER: nothing if it has no health check. podman has the state under either of two names.
 health_of() {
   for field in Health Healthcheck; do

@@ -88,6 +88,11 @@ impl Project {
                 record.name
             )),
         }
+        let is_known = |one: &Container| named.services.contains(one.service());
+        if named.unknown.is_empty() && !named.lacks_include && record.containers.iter().any(is_known) {
+            let orphans = record.containers.extract_if(.., |one| !is_known(one));
+            record.orphans = orphans.filter(|one| one.is_running).map(|one| one.name).collect();
+        }
         if !named.unknown.is_empty() {
             let unknown = Vec::from_iter(named.unknown).join(", ");
             warnings.push(format!(
@@ -134,6 +139,7 @@ impl Project {
             open_variables: BTreeSet::new(),
             paths: Vec::new(),
             volumes: Vec::new(),
+            orphans: Vec::new(),
             networks: Vec::new(),
             dumped: dumped.iter().filter_map(data).collect(),
             containers,

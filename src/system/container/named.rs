@@ -19,6 +19,9 @@ pub struct Named {
     pub files: BTreeSet<PathBuf>,
     /// Compose files that cannot be read, and names with a variable that no `.env` sets.
     pub unknown: BTreeSet<String>,
+    pub services: BTreeSet<String>,
+    /// Whether a compose file is included that is not on this machine, as one from a registry.
+    pub lacks_include: bool,
     /// The variables of services whose values may come from the shell that runs compose.
     pub open_variables: BTreeSet<String>,
 }
@@ -33,6 +36,8 @@ impl Named {
         };
         let mut found = Vec::new();
         documents.iter().for_each(|document| search(document, "", &mut found));
+        let services = documents.iter().filter_map(|document| document["services"].as_hash()).flatten();
+        self.services.extend(services.filter_map(|(name, _)| name.as_str().map(str::to_owned)));
         self.open_variables.extend(documents.iter().flat_map(open_variables));
         let variables = read_text(&directory.join(".env"), FILE_MAX_BYTES)
             .map(|text| assignments(&text))
@@ -43,6 +48,7 @@ impl Named {
                 continue;
             };
             let Some(path) = directory.join(name).canonicalize().ok().filter(|path| path.is_file()) else {
+                self.lacks_include |= is_compose;
                 continue;
             };
             if self.files.insert(path.clone()) && is_compose {

@@ -36,6 +36,9 @@ pub struct Record {
     pub paths: Vec<PathBuf>,
     pub containers: Vec<Container>,
     pub volumes: Vec<SavedVolume>,
+    /// Running containers whose services the compose files no longer have. They are not among `containers`.
+    #[serde(default)]
+    pub orphans: Vec<String>,
     /// The networks that its containers are in, and that compose has not made for it.
     #[serde(default)]
     pub networks: Vec<ContainerNetwork>,

@@ -12,9 +12,7 @@ use crate::system::parse::{json, text};
 /// False for kernel and container mounts.
 fn is_kept(mount: &Mount) -> bool {
     let kind = mount.fs_type.as_str();
-    !mounts::KERNEL_KINDS.contains(&kind)
-        && !["autofs", "ramfs"].contains(&kind)
-        && mount.is_recorded()
+    !mounts::KERNEL_KINDS.contains(&kind) && !["autofs", "ramfs"].contains(&kind) && mount.is_recorded()
 }
 
 pub fn parse_findmnt(output: &str) -> Option<Vec<Mount>> {

@@ -54,7 +54,12 @@ pub fn rehearse(
             saved::start(rehearsing, &disks, &limits, &place, &mut rehearsal)?;
         }
         if !args.check.is_empty() {
-            rehearsal.find(Verdict::Partial, BOOT, "--check", "no command can be run inside a saved disk".to_owned());
+            rehearsal.find(
+                Verdict::Partial,
+                BOOT,
+                "--check",
+                "no command can be run inside a saved disk".to_owned(),
+            );
         }
         release(rehearsal.target.as_ref());
         rehearsals.push(rehearsal);

@@ -21,7 +21,9 @@ pub struct Mount {
 impl Mount {
     /// False for a mount that comes and goes with a program. A whole disk may be mounted in the places of those too.
     pub fn is_recorded(&self) -> bool {
-        let is_disk = self.fs_root == "/" && self.source.starts_with("/dev/") && !self.target.contains("/devicemapper/");
+        let is_disk = self.fs_root == "/"
+            && self.source.starts_with("/dev/")
+            && !self.target.contains("/devicemapper/");
         Self::is_recorded_at(&self.target)
             || is_disk && ["/run/media/", "/var/lib/"].iter().any(|below| self.target.starts_with(below))
     }
