@@ -61,7 +61,8 @@ fn read_btrfs(probe: &mut Probe, name: &str, path: &str, mount: Option<&str>, sy
         let arguments: Vec<&str> = arguments.iter().copied().chain([mount]).collect();
         probe.run(&format!("btrfs-{what}-{name}.txt"), "btrfs", &arguments).unwrap_or_default()
     };
-    let list = ask("subvolumes", &["subvolume", "list"]);
+    // Without `-a`, those below the mounted subvolume are named from there, and not from the top.
+    let list = ask("subvolumes", &["subvolume", "list", "-a"]);
     let read_only = ask("read-only", &["subvolume", "list", "-r"]);
     let default = ask("default", &["subvolume", "get-default"]);
     let profiles = ask("df", &["filesystem", "df"]);
