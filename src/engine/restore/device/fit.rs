@@ -90,7 +90,7 @@ fn no_image(head: &Head, size: u64) -> Option<String> {
     let what = match OTHERS.iter().find(|(mark, _)| has(head, 0, mark)) {
         Some((_, what)) => what,
         None if size == 0 => "empty",
-        None if is_text && begin.contains(&b'\n') && size % 512 != 0 => "text",
+        None if is_text && begin.contains(&b'\n') && !size.is_multiple_of(512) => "text",
         None => return None,
     };
     Some(format!("the file is {what}, and no image of a disk; restore it with --target"))
