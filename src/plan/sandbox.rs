@@ -65,7 +65,7 @@ while read -r _ _ _ _ at _; do
     "$ROOT"|"$ROOT"/*|/run|/run/*|/tmp|/tmp/*|/var/tmp|/var/tmp/*|/dev|/dev/*|/proc) ;;
     /proc/*|/sys/*) mount -o remount,bind,ro "$at" 2>/dev/null || : ;;
     # A mount that lies hidden beneath another cannot be reached.
-    *) ! mountpoint -q "$at" || mount -o remount,bind,ro "$at" ;;
+    *) said=$(mount -o remount,bind,ro "$at" 2>&1) || ! mountpoint -q "$at" || { echo "$said" >&2; exit 9; } ;;
   esac
 done < /proc/self/mountinfo
 ip link set lo up
