@@ -9,12 +9,12 @@ use crate::backup::error::BackupError;
 use crate::backup::storer::Storer;
 use crate::base::ids::{ChunkId, ChunkKind};
 use crate::base::{limits, recycle};
-use crate::compress::Compressor;
+use crate::pack::block::{BlockCompressor, Summed};
 use crate::repo::tree::ChunkList;
 
 pub struct BlockWriter<'s, 'a> {
     pub storer: &'s Storer<'a>,
-    compressor: Compressor,
+    compressor: BlockCompressor,
     data: OpenBlock,
     meta: OpenBlock,
     frame: Vec<u8>,
@@ -24,7 +24,7 @@ pub struct BlockWriter<'s, 'a> {
 #[derive(Default)]
 struct OpenBlock {
     plain: Vec<u8>,
-    chunks: Vec<(ChunkId, u32)>,
+    chunks: Vec<Summed>,
 }
 
 /// The size of the next block of contents, given that the last shrank from `plain` to `frame` bytes.
@@ -36,7 +36,7 @@ fn next_target(plain: usize, frame: usize) -> usize {
 impl<'s, 'a> BlockWriter<'s, 'a> {
     /// Creates a writer for one thread.
     pub fn new(storer: &'s Storer<'a>) -> Result<Self, BackupError> {
-        let compressor = Compressor::new(storer.level).map_err(BackupError::Compress)?;
+        let compressor = BlockCompressor::new(storer.level).map_err(BackupError::Compress)?;
         let (data, meta, frame, sealed) = Default::default();
         Ok(Self { storer, compressor, data, meta, frame, sealed })
     }
@@ -44,17 +44,26 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
     /// Stores `plain` unless the repository has it; returns its id.
     pub fn put(&mut self, kind: ChunkKind, plain: &[u8]) -> Result<ChunkId, BackupError> {
         debug_assert!(plain.len() <= limits::CHUNK_MAX_BYTES);
-        let id = self.storer.id_of(kind, plain);
-        self.put_as(kind, id, plain)?;
-        Ok(id)
+        let chunk = self.sum(kind, plain);
+        if self.storer.claim(&chunk.id, plain.len()) {
+            self.append(kind, chunk, plain)?;
+        }
+        Ok(chunk.id)
     }
 
     /// Stores `plain`, whose id is known already, unless the repository has it.
     pub fn put_as(&mut self, kind: ChunkKind, id: ChunkId, plain: &[u8]) -> Result<(), BackupError> {
-        if self.storer.claim(&id, plain.len()) { self.append(kind, id, plain) } else { Ok(()) }
+        if !self.storer.claim(&id, plain.len()) {
+            return Ok(());
+        }
+        self.append(kind, self.sum(kind, plain).known_as(&id).map_err(BackupError::Compress)?, plain)
     }
 
-    fn append(&mut self, kind: ChunkKind, id: ChunkId, plain: &[u8]) -> Result<(), BackupError> {
+    fn sum(&self, kind: ChunkKind, plain: &[u8]) -> Summed {
+        Summed::of(plain, |plain| self.storer.id_of(kind, plain))
+    }
+
+    fn append(&mut self, kind: ChunkKind, chunk: Summed, plain: &[u8]) -> Result<(), BackupError> {
         let (block, target) = match kind {
             ChunkKind::Data => (&mut self.data, self.storer.block_bytes()),
             // Trees are read one by one, so their blocks stay small.
@@ -66,7 +75,7 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
                 Vec::with_capacity(limits::BLOCK_TARGET_MAX_BYTES + self.storer.chunker().max_bytes());
         }
         block.plain.extend_from_slice(plain);
-        block.chunks.push((id, plain.len() as u32));
+        block.chunks.push(chunk);
         if block.plain.len() >= target { self.flush_block(kind) } else { Ok(()) }
     }
 
@@ -76,24 +85,24 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
         let (mut ids, mut new) = (Vec::with_capacity(ends.len()), Vec::with_capacity(ends.len()));
         let (mut start, mut new_bytes) = (0, 0);
         for end in ends.iter().copied() {
-            let (id, len) = (self.storer.id_of(ChunkKind::Data, &piece[start..end]), end - start);
-            if self.storer.claim(&id, len) {
+            let (chunk, len) = (self.sum(ChunkKind::Data, &piece[start..end]), end - start);
+            if self.storer.claim(&chunk.id, len) {
                 if new_bytes < start {
                     piece.copy_within(start..end, new_bytes);
                 }
-                new.push((id, len as u32));
+                new.push(chunk);
                 new_bytes += len;
             }
-            ids.push(id);
+            ids.push(chunk.id);
             start = end;
         }
         if new_bytes >= self.storer.block_bytes() / 4 * 3 {
-            self.store(ChunkKind::Data, &piece[..new_bytes], new)?;
+            self.store(ChunkKind::Data, &mut piece[..new_bytes], &new)?;
         } else {
             let mut at = 0;
-            for (id, len) in new {
-                self.append(ChunkKind::Data, id, &piece[at..at + len as usize])?;
-                at += len as usize;
+            for chunk in new {
+                self.append(ChunkKind::Data, chunk, &piece[at..at + chunk.len as usize])?;
+                at += chunk.len as usize;
             }
         }
         recycle::give(piece);
@@ -161,21 +170,18 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
 
     fn flush_block(&mut self, kind: ChunkKind) -> Result<(), BackupError> {
         let OpenBlock { mut plain, chunks } = std::mem::take(self.open(kind));
-        let stored = if plain.is_empty() { Ok(()) } else { self.store(kind, &plain, chunks) };
+        let stored = if plain.is_empty() { Ok(()) } else { self.store(kind, &mut plain, &chunks) };
         plain.clear();
         self.open(kind).plain = plain;
         stored
     }
 
-    fn store(
-        &mut self,
-        kind: ChunkKind,
-        plain: &[u8],
-        chunks: Vec<(ChunkId, u32)>,
-    ) -> Result<(), BackupError> {
+    fn store(&mut self, kind: ChunkKind, plain: &mut [u8], chunks: &[Summed]) -> Result<(), BackupError> {
         // zstd adds less than this to what it cannot compress.
         let start = recycle::align(&mut self.frame, plain.len() + plain.len() / 128 + 64);
-        let len = self.compressor.compress(plain, &mut self.frame).map_err(BackupError::Compress)?;
+        let chunks =
+            self.compressor.compress(plain, chunks, &mut self.frame).map_err(BackupError::Compress)?;
+        let len = self.frame.len() - start;
         if kind == ChunkKind::Data {
             self.storer.block_bytes.store(next_target(plain.len(), len), Ordering::Relaxed);
         }

@@ -47,6 +47,12 @@ pub enum CompressError {
         /// Length after decompression.
         actual: usize,
     },
+    /// A new frame does not give back what it was made from.
+    #[error(
+        "data has changed in this machine's memory, and was not stored; test its memory and processor, for \
+         example with memtest86+"
+    )]
+    Altered,
     /// A limit of the format is exceeded.
     #[error("a zstd frame of {bytes} bytes exceeds the block size limit")]
     TooLarge {
@@ -240,6 +246,16 @@ impl Decompressor {
         Ok(block)
     }
 
+    /// Decompresses `frame` into `room`, and returns the part that it has filled.
+    pub fn decompress_over<'r>(
+        &mut self,
+        frame: &[u8],
+        room: &'r mut [u8],
+    ) -> Result<&'r [u8], CompressError> {
+        let len = self.0.decompress_to_buffer(frame, room).map_err(CompressError::Decompress)?;
+        Ok(&room[..len])
+    }
+
     /// Like [`Decompressor::decompress`], into a buffer that is reused.
     pub fn decompress_into(
         &mut self,
@@ -274,9 +290,22 @@ pub fn decompress_stream(stream: &[u8], max_bytes: usize) -> Result<Vec<u8>, Com
     Ok(plain)
 }
 
-/// Compresses `plain` into one frame, with no size limit. For records rather than blocks.
+/// Compresses `plain` into one frame, with no size limit, and reads that back. For records rather than blocks.
 pub fn compress_record(plain: &[u8], level: i32) -> Result<Vec<u8>, CompressError> {
-    bulk::compress(plain, level).map_err(CompressError::Compress)
+    let frame = bulk::compress(plain, level).map_err(CompressError::Compress)?;
+    if gives_back(&frame, plain).unwrap_or(false) { Ok(frame) } else { Err(CompressError::Altered) }
+}
+
+/// Compares a piece at a time, for a segment of the index can be large.
+fn gives_back(frame: &[u8], mut plain: &[u8]) -> io::Result<bool> {
+    let (mut decoder, mut piece) = (zstd::stream::read::Decoder::with_buffer(frame)?, [0; 32 << 10]);
+    loop {
+        let len = io::Read::read(&mut decoder, &mut piece)?;
+        match plain.strip_prefix(&piece[..len]) {
+            Some(rest) if len > 0 => plain = rest,
+            rest => return Ok(rest.is_some_and(<[u8]>::is_empty)),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -11,11 +11,12 @@ use crate::base::budget::Budget;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::base::{limits, recycle};
-use crate::compress::{CompressError, Compressor, DEFAULT_LEVEL, Decompressor, is_self_contained};
+use crate::compress::{CompressError, DEFAULT_LEVEL, Decompressor, is_self_contained};
 use crate::index::rows::{Location, PackRow};
 use crate::index::segment::SegmentRows;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::segments;
+use crate::pack::block::{BlockCompressor, Summed};
 use crate::pack::directory::Directory;
 use crate::pack::reader::pack_key;
 use crate::pack::writer::PackWriter;
@@ -102,19 +103,19 @@ fn fetch(indexed: &IndexedRepository, span: &[Moved]) -> Vec<u8> {
 struct Worker<'a> {
     indexed: &'a IndexedRepository,
     output: &'a Output<'a>,
-    compressor: Compressor,
+    compressor: BlockCompressor,
     decompressor: Decompressor,
     /// The decompressed block being read.
     old: Vec<u8>,
     /// The block being filled, which `kind` and `chunks` describe.
     new: Vec<u8>,
     kind: ChunkKind,
-    chunks: Vec<(ChunkId, u32)>,
+    chunks: Vec<Summed>,
 }
 
 impl<'a> Worker<'a> {
     fn new(indexed: &'a IndexedRepository, output: &'a Output<'a>) -> Result<Self, CompressError> {
-        let (compressor, decompressor) = (Compressor::new(DEFAULT_LEVEL)?, Decompressor::new()?);
+        let (compressor, decompressor) = (BlockCompressor::new(DEFAULT_LEVEL)?, Decompressor::new()?);
         let (old, new, chunks) = Default::default();
         Ok(Self { indexed, output, compressor, decompressor, old, new, kind: ChunkKind::Data, chunks })
     }
@@ -163,7 +164,8 @@ impl<'a> Worker<'a> {
                     &self.indexed.read_chunk(self.kind, id).map_err(CollectError::Repack)?,
                 );
             }
-            self.chunks.push((*id, (self.new.len() - start) as u32));
+            let chunk = Summed::of(&self.new[start..], |plain| self.indexed.id_of(self.kind, plain));
+            self.chunks.push(chunk.known_as(id).map_err(CollectError::Compress)?);
             if self.new.len() >= limits::BLOCK_TARGET_BYTES {
                 self.flush()?;
             }
@@ -176,9 +178,9 @@ impl<'a> Worker<'a> {
             return Ok(());
         }
         let mut frame = Vec::new();
-        self.compressor.compress(&self.new, &mut frame).map_err(CollectError::Compress)?;
+        let chunks = self.compressor.compress(&mut self.new, &std::mem::take(&mut self.chunks), &mut frame);
         self.new.clear();
-        self.output.push(self.kind, &frame, std::mem::take(&mut self.chunks))
+        self.output.push(self.kind, &frame, chunks.map_err(CollectError::Compress)?)
     }
 }
 
