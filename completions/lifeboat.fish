@@ -2260,7 +2260,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l read-data-su
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l max-age -d 'Read only packs that were last read longer ago than this, such as 30d, or never' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l max-time -d 'Stop starting to read packs after this time, such as 1h; the next run continues with the others' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l shard -d 'Only read the i-th of n parts of the packs, counted from 1, and leave the rest to --merge' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l accept -d 'Accept the present damage of this object, named as in the output, for every host and all later checks; `none` withdraws everything accepted' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l accept -d 'Accept the present damage of this object, named as in the output, for every host and all later checks; `none` withdraws everything accepted; `mended` resets the count of mended objects, for a new disk' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
@@ -2280,6 +2280,7 @@ never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l read-data -d 'Read every pack, and verify every chunk in it'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l replicas -d 'Compare the replicas as well: listings and sizes, and with --read-data the contents of all copies'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l merge -d 'Read no packs, but make sure that others have read all of them within --max-age'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l mend -d 'Write back what parity and spares can mend, and add those that are missing, as scheduled checks do'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s v -l verbose -d 'More detail; repeat for more'
@@ -2921,6 +2922,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l color -d 'W
 always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s n -l dry-run -d 'Show what would be done, and change nothing'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l quick -d 'Read only what is known to be damaged, and add no parity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l snapshots -d 'Give up lost data: replace each damaged snapshot with what is left of it'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l epochs -d 'Replace a record of `prune` and `key remove` that has no intact copy'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l json -d 'Print one JSON document on standard output, and nothing else there'

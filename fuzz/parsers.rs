@@ -36,6 +36,7 @@ use lifeboat::repo::validity::epoch::Epoch;
 use lifeboat::repo::validity::forget::{Decision, Decisions};
 use lifeboat::store::serve::access::{Access, Job};
 use lifeboat::store::serve::wire::{self, Hello, LINE_MAX_BYTES, Request};
+use lifeboat::store::side::file::SideFile;
 use lifeboat::text::format;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -257,4 +258,27 @@ pub fn serve(mut input: &[u8]) -> bool {
             (job, _) => panic!("a writer may {job:?}"),
         }
     }
+}
+
+/// `input` is a side file, whose first header gets the right checksum. It never yields more bytes than went in, and
+/// if it is exactly that of the object that it yields, it passes for intact.
+pub fn side(input: &[u8]) -> bool {
+    let mut bytes = input.to_vec();
+    let number = |at: Range<usize>| {
+        input.get(at).unwrap_or_default().iter().rfold(0, |sum, byte| sum << 8 | *byte as usize)
+    };
+    let shards = number(8..16).div_ceil(number(16..20).max(1)).saturating_add(number(20..24));
+    if let Some(table) = input.get(216..).and_then(|rest| rest.get(..shards.checked_mul(8)?)) {
+        bytes[208..216]
+            .copy_from_slice(&crc_fast::crc64_nvme(&[&input[..208], table].concat()).to_le_bytes());
+    }
+    let Some(side) = SideFile::parse(&bytes.into()) else { return false };
+    let mut damaged: Vec<u8> =
+        (1..=side.layout.object_bytes.min(1 << 16)).map(|at| (at * at % 251) as u8).collect();
+    damaged[0] ^= 1;
+    let is_intact = side.is_intact();
+    let Some(object) = side.mend(&damaged) else { return false };
+    assert!(object.len() as u64 == side.layout.object_bytes && object.len() <= damaged.len() + input.len());
+    assert!(is_intact || !side.is_of(&object));
+    is_intact
 }

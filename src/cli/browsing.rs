@@ -223,7 +223,7 @@ pub fn remember_damage(context: &Context, indexed: &IndexedRepository, known: &K
 pub fn remember_met(context: &Context, indexed: &IndexedRepository) {
     // Damage seen with `--as-of` says nothing about the repository's current state.
     if context.global.as_of.is_none()
-        && let Some(known) = indexed.newly_known()
+        && let Some(known) = indexed.newly_known(SystemClock.now())
     {
         remember_damage(context, indexed, &known);
     }

@@ -29,6 +29,7 @@ use crate::schema::mistake::nearest;
 use crate::store::counters::Counters;
 use crate::store::place;
 use crate::store::replicas::spec::{PRIMARY, ReadPolicy, ReplicaSpec, Role, SetOptions};
+use crate::store::side::share::Share;
 use crate::store::tuning::{Notice, Rates, Tuning};
 use crate::sys::{memory, signal, table, terminal};
 
@@ -48,6 +49,8 @@ pub struct Context {
     pub has_lost_snapshots: Cell<bool>,
     /// True if the command was told to trust the snapshots of removed keys.
     pub trusts_removed_keys: Cell<bool>,
+    /// True if the command lists the damage that it meets, so that no warning needs to.
+    pub lists_damage: Cell<bool>,
     settings: OnceCell<Settings>,
     interrupt: Interrupt,
     watches_signals: Cell<bool>,
@@ -89,6 +92,7 @@ impl Context {
             listener: Listener::new(Arc::new(WarningFilter::new(output))),
             has_lost_snapshots: Cell::new(false),
             trusts_removed_keys: Cell::new(false),
+            lists_damage: Cell::new(false),
             settings: OnceCell::new(),
             interrupt: Interrupt::default(),
             watches_signals: Cell::new(false),
@@ -332,6 +336,19 @@ impl Context {
         let output = self.output;
         tuning.notice = Some(Notice(Arc::new(move |text| output.note(&format!("lifeboat: {text}")))));
         tuning
+    }
+
+    /// How much parity new objects of `choice` get, if the variable or the configuration says so.
+    pub fn parity(&self, choice: &RepositoryChoice) -> Result<Option<Share>, Failure> {
+        let variable =
+            self.environment.get("LIFEBOAT_PARITY").map(|text| text.to_string_lossy().into_owned());
+        let mut all = self.settings()?.repository.iter();
+        let own = all.clone().find(|(name, _)| Some(*name) == choice.name.as_ref());
+        let own = own.or_else(|| all.find(|(_, one)| place::is_same(&one.url, &choice.url)));
+        // The configuration was checked when it was read.
+        let parse =
+            |text: String| Share::parse(&text).map_err(|why| Failure::usage(why).context("LIFEBOAT_PARITY"));
+        variable.or_else(|| own?.1.parity.clone()).map(parse).transpose()
     }
 
     /// The directory of the local index and catalogue.

@@ -49,6 +49,7 @@ pub const GUIDES: &[Guide] = guides![
     "migrating",
     "copies",
     "checks",
+    "parity",
     "file-systems",
     "memory",
     "notifications",

@@ -11,6 +11,7 @@ use crate::cli::exit::Failure;
 use crate::cli::secrets::OtherKeys;
 use crate::cli::settings::HOOK_FILE;
 use crate::cli::settings::model::{JobSettings, Settings};
+use crate::cli::wear;
 use crate::cli::{fleet, former, kits, logs, notifying, opening, stating};
 use crate::health::exposure::Exposure;
 use crate::health::kind::Kind;
@@ -25,6 +26,7 @@ use crate::notify::outbox::Outbox;
 use crate::plan::apply::cut_off::{InterruptedRun, cut_off};
 use crate::repo::hosts;
 use crate::repo::open::Repository;
+use crate::repo::read::damage;
 use crate::repo::snapshot::Snapshot;
 use crate::rescue::state as rescues;
 use crate::rescue::state::Rescue;
@@ -78,6 +80,7 @@ pub fn knowledge(context: &Context, expects: bool) -> Result<Knowledge, Failure>
         expectations,
         records: records.as_of(SystemClock.now()),
         seen: seen(context, &state)?,
+        wear: wear::noted(context)?,
         undelivered: undelivered(context),
         others: [
             unfinished(&Runs::of(&state)),
@@ -333,6 +336,9 @@ pub fn learn(context: &Context, repository: &Repository, title: &str) -> Result<
     let typed = context.repository(None).ok().filter(|one| one.title() == title);
     let url = configured.or(typed).map_or_else(|| repository.client().location(), |choice| choice.url);
     let url = directory_of(&url).map_or(url, |path| absolute(&path).to_string_lossy().into_owned());
+    let mut mended = damage::load(repository).mended;
+    mended.merge(&wear::waiting(context, &url));
+    wear::note(context, title, &url, mended)?;
     seen.source = Some(Source { id: repository.id(), url });
     seen.save(&state)?;
     Ok((seen, has_loss))

@@ -50,6 +50,7 @@ mod typed;
 pub mod values;
 mod versions;
 pub mod warm_up;
+mod wear;
 
 use std::ffi::OsString;
 use std::io::Write as _;

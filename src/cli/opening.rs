@@ -16,6 +16,7 @@ use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
 use crate::cli::secrets::{PassphraseSource, TRIES};
 use crate::cli::settings::model::JobSettings;
+use crate::cli::wear;
 use crate::crypto::identities::{IdentitySet, unlock_file};
 use crate::crypto::prompts::Prompts;
 use crate::repo::census::{Census, take};
@@ -26,12 +27,13 @@ use crate::repo::keys::slots::export::{Exported, is_export};
 use crate::repo::objects::copies;
 use crate::repo::open::pin::Known;
 use crate::repo::open::prefetch::{self, Purpose};
-use crate::repo::open::stores::{ConnectError, Expect, connect, load_config};
+use crate::repo::open::stores::{ConnectError, Expect, Stores, connect, load_config};
 use crate::repo::open::{LocalPaths, OpenError, Repository, check_fingerprint};
 use crate::repo::snapshot::clock;
 use crate::store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
+use crate::store::tuning::Tuning;
 use crate::sys::clock::SystemClock;
 use crate::sys::error::SysError;
 use crate::sys::file::read_bounded;
@@ -83,7 +85,9 @@ pub fn store(context: &Context, choice: &RepositoryChoice, expect: Expect<'_>) -
     context.limit_memory()?;
     let local = context.local_paths().ok();
     let was_here = |location: &str| local.as_ref().is_some_and(|paths| was_used(paths, location));
-    connect(&choice.stores(), expect, local.as_ref(), context.interrupt_flag()).map_err(
+    let (parity, observer) = (context.parity(choice)?, Some(wear::observer(context, choice)));
+    let tuning = &Tuning { parity, observer, ..choice.tuning.clone() };
+    connect(&Stores { tuning, ..choice.stores() }, expect, local.as_ref(), context.interrupt_flag()).map_err(
         |error| match &error {
             ConnectError::Store(StoreError::NoStore { location }) if was_here(location) => gone(location),
             ConnectError::Store(cause) => another_users(&choice.url, cause).unwrap_or_else(|| cause.into()),

@@ -32,6 +32,7 @@ kinds! {
     LogArchive "wal" "The log of a database is behind, or has a gap",
     CheckOverdue "check-overdue" "A check is overdue",
     CheckFailed "check-failed" "The last check has failed, or has found damage",
+    DiskFailing "disk-failing" "Objects have needed mending, so their disk may be failing",
     PruneFailed "prune-failed" "The last prune has failed",
     DrillOverdue "drill-overdue" "A drill is overdue",
     DrillFailed "drill-failed" "The last drill has failed",

@@ -10,6 +10,7 @@ use crate::health::picture::{Goal, Health, JobHealth, LogHealth, Problem, Reposi
 use crate::health::record::{Day, Figures, Record};
 use crate::health::roster::{Entry, Policy, Rules, State};
 use crate::health::seen::{NO_JOB, Seen};
+use crate::health::wear::WearNote;
 
 /// The period over which growth is computed, in days.
 const GROWTH_DAYS: i64 = 30;
@@ -53,6 +54,7 @@ pub struct Knowledge {
     pub expectations: Vec<Expectation>,
     pub records: Vec<Record>,
     pub seen: Vec<Seen>,
+    pub wear: Vec<WearNote>,
     /// Notifications that have not been delivered yet.
     pub undelivered: u64,
     /// Problems found elsewhere, such as unfinished runs.
@@ -232,6 +234,12 @@ impl Knowledge {
             checked: check.and_then(Record::done_at),
             all_read_since: check.and_then(Record::all_read_since),
             damaged_objects: last_check.as_ref().and_then(|check| check.figures.damaged_objects),
+            mended_objects: self
+                .wear
+                .iter()
+                .filter(|note| note.repository == name)
+                .map(|note| note.wear.len() as u64)
+                .sum(),
             snapshots: seen
                 .map(|seen| seen.snapshots)
                 .or_else(|| last_check.as_ref().and_then(|check| check.figures.snapshots)),
@@ -255,6 +263,7 @@ impl Health {
         let mut names: Vec<&String> = knowledge.jobs.iter().map(|job| &job.repository).collect();
         names.extend(knowledge.seen.iter().map(|seen| &seen.repository));
         names.extend(knowledge.policies.iter().map(|policy| &policy.repository));
+        names.extend(knowledge.wear.iter().map(|note| &note.repository));
         names.sort();
         names.dedup();
         let mut repositories: Vec<RepositoryHealth> =

@@ -31,6 +31,7 @@ pub mod record;
 pub mod roster;
 pub mod screen;
 pub mod seen;
+pub mod wear;
 
 #[cfg(test)]
 #[path = "../engine/repo/snapshot/choose/fixture.rs"]

@@ -118,6 +118,8 @@ pub struct RepositoryHealth {
     /// Every pack has been read at least once since this time.
     pub all_read_since: Option<Timestamp>,
     pub damaged_objects: Option<u64>,
+    /// Objects that need mending, or have lately.
+    pub mended_objects: u64,
     pub snapshots: Option<u64>,
     pub stored_bytes: Option<u64>,
     pub unused_bytes: Option<u64>,
@@ -311,6 +313,7 @@ mod tests {
             ..Series::default()
         };
         Knowledge {
+            wear: Vec::new(),
             now: time(now * HOUR),
             host: "web1".into(),
             jobs: vec![job("etc", hours(200)), job("home", hours(50))],

@@ -6,6 +6,7 @@ use crate::health::kind::Kind;
 use crate::health::knowledge::Knowledge;
 use crate::health::picture::{Goal, Health, JobHealth, Problem, ago, title};
 use crate::health::record::{Attempt, Record};
+use crate::health::wear::WearNote;
 use crate::notify::event::Outcome;
 use crate::text::escape::shell;
 use crate::text::format;
@@ -48,6 +49,7 @@ impl Health {
                 problems.push(Problem::new(&one.repository, text, command).of_kind(Kind::Replicas));
             }
         }
+        problems.extend(knowledge.wear.iter().filter_map(WearNote::problem));
         problems.extend(knowledge.others.iter().cloned());
         if self.undelivered > 0 {
             let count = format::counted(self.undelivered, "message", "messages");

@@ -8,7 +8,7 @@ use std::process::Command;
 use lifeboat::base::ids::SegmentName;
 use lifeboat::index::run::Run as LocalRun;
 
-use crate::program::{Run, finish};
+use crate::program::{NoSideFiles, Run, finish};
 use crate::world::{World, assert_same, files_below, make_sample, noise};
 
 fn backed_up() -> World {
@@ -223,6 +223,7 @@ fn a_named_directory_keeps_its_mode() {
 
 #[test]
 fn what_check_found_damaged_is_stored_again_by_the_next_backup() {
+    let _bare = NoSideFiles::begin();
     let world = backed_up();
     let pack =
         world.objects("packs").into_iter().max_by_key(|path| fs::metadata(path).unwrap().len()).unwrap();
@@ -265,6 +266,7 @@ fn damage_that_was_accepted_is_no_failure_until_that_is_taken_back() {
 
 #[test]
 fn what_was_accepted_hides_no_later_damage_of_another_kind() {
+    let _bare = NoSideFiles::begin();
     let world = backed_up();
     let mut keys = Vec::new();
     for n in 0..2 {
@@ -285,6 +287,7 @@ fn what_was_accepted_hides_no_later_damage_of_another_kind() {
 
 #[test]
 fn what_was_accepted_hides_no_more_damage_of_the_same_kind() {
+    let _bare = NoSideFiles::begin();
     let world = backed_up();
     let mut keys = Vec::new();
     for n in 0..5 {
@@ -325,6 +328,7 @@ fn losing_what_was_stored_again_after_an_accepted_loss_is_news() {
 
 #[test]
 fn an_accepted_pack_stays_accepted_when_it_is_read_and_alarms_when_more_of_it_is_damaged() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     fs::write(world.path("source/file"), noise(6 << 20, 1)).unwrap();

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::program::Run;
+use crate::program::{NoSideFiles, Run};
 use crate::world::{World, this_machine};
 
 /// Snapshots of three hosts: web1 with the jobs `files` (twice) and `logs`, db1 with `dumps`.
@@ -157,6 +157,7 @@ fn readers(world: &World) -> Vec<(Vec<String>, &'static str)> {
 
 #[test]
 fn one_damaged_record_stops_nobody() {
+    let _bare = NoSideFiles::begin();
     let world = fleet();
     // The newest of the host, so that `latest` has to pass it by.
     fs::write(world.path("etc/hosts"), "later").unwrap();
@@ -178,6 +179,7 @@ fn one_damaged_record_stops_nobody() {
 
 #[test]
 fn a_lost_tree_hides_only_what_lay_in_it() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     let write = |file: &str| {
         let path = world.path(file);
@@ -208,6 +210,7 @@ fn a_lost_tree_hides_only_what_lay_in_it() {
 
 #[test]
 fn latest_passes_by_a_snapshot_whose_tree_is_lost() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     fs::create_dir(world.path("data")).unwrap();
     fs::write(world.path("data/file"), "older").unwrap();

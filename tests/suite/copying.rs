@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::cache::with_mount;
-use crate::program::{Run, finish};
+use crate::program::{NoSideFiles, Run, finish};
 use crate::world::{World, assert_same, files_below, make_sample, noise, wait_for};
 
 /// A repository beside the world's own, with a passphrase of its own.
@@ -146,6 +146,7 @@ fn snapshots_whose_tags_were_changed_are_still_known_where_they_were_copied_to()
 
 #[test]
 fn what_is_damaged_is_named_and_the_rest_is_copied() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     make_sample(&world.path("source"));
     fs::write(world.path("source/huge"), noise(9 << 20, 77)).unwrap();
@@ -371,6 +372,7 @@ fn tags_change_and_protected_snapshots_are_refused() {
 
 #[test]
 fn a_copy_keeps_protection_and_sends_again_what_was_lost_there() {
+    let _bare = NoSideFiles::begin();
     for like in [true, false] {
         let world = World::new();
         history(&world);
@@ -484,6 +486,7 @@ fn a_rewritten_snapshot_is_copied_unless_that_very_backup_is_there() {
 
 #[test]
 fn a_copy_of_everything_ends_with_4_while_a_snapshot_is_lost() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     history(&world);
     let other = Other::new(&world, "other", true);

@@ -5,7 +5,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::program::{Run, finish};
+use crate::program::{NoSideFiles, Run, finish};
 use crate::world::{World, assert_same, make_sample, noise, tree};
 
 /// What is done to an object.
@@ -190,8 +190,9 @@ fn with_history() -> (World, Vec<String>) {
         let name = path.strip_prefix(&root).unwrap().to_str().unwrap().to_owned();
         let (folder, leaf) = name.rsplit_once('/').unwrap_or(("", &name));
         let end = leaf.rsplit_once('.').map_or("", |(_, end)| if end.len() == 8 { "keys" } else { end });
-        let is_large =
-            ["packs", "index", "snapshots", "evidence", "tmp"].iter().any(|one| folder.starts_with(one));
+        let is_large = ["packs", "index", "snapshots", "evidence", "parity", "tmp"]
+            .iter()
+            .any(|one| folder.starts_with(one));
         if !is_large && end != "spare" {
             kinds.insert((folder.to_owned(), end.to_owned(), folder == "epochs" && leaf.contains('-')), name);
         }
@@ -313,6 +314,7 @@ fn a_removed_key_changes_nothing_where_its_slot_comes_back() {
 
 #[test]
 fn a_published_configuration_that_vanished_and_a_snapshot_without_its_root_are_named() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     make_sample(&world.path("source"));
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
@@ -397,7 +399,7 @@ fn what_root_writes_into_a_users_repository_is_the_users() {
     };
     all((1234, 5678), (0o600, 0o700));
     // A directory that a group may write to is shared with it.
-    for name in ["packs", "index", "snapshots", "tmp", "sessions"] {
+    for name in ["packs", "index", "snapshots", "tmp", "sessions", "parity"] {
         fs::remove_dir_all(root.join(name)).unwrap();
     }
     fs::set_permissions(&root, fs::Permissions::from_mode(0o770)).unwrap();
@@ -473,6 +475,7 @@ fn a_full_disk_is_told_and_loses_nothing() {
 
 #[test]
 fn a_few_damaged_bytes_cost_no_file_that_lies_before_them() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     for number in 0..300 {
@@ -506,6 +509,7 @@ fn a_few_damaged_bytes_cost_no_file_that_lies_before_them() {
 
 #[test]
 fn what_a_restore_finds_damaged_is_stored_again_by_the_next_backup() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     fs::write(world.path("source/file"), noise(3_000_000, 9)).unwrap();
@@ -568,6 +572,7 @@ fn lose_snapshots(world: &World, id: &str, to: &str) {
 
 #[test]
 fn nothing_is_pruned_while_the_record_of_a_snapshot_is_lost() {
+    let _bare = NoSideFiles::begin();
     for (is_pruned_before, all) in [(false, false), (true, false), (false, true), (true, true)] {
         let world = World::new();
         fs::create_dir(world.path("source")).unwrap();

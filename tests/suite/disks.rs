@@ -241,7 +241,7 @@ fn damage_costs_a_device_only_the_ranges_that_are_named() {
     let old = noise(image.len(), 9);
     fs::write(world.path("other.img"), &old).unwrap();
     let script = "attach disk; attach other; $LB backup $disk
-        pack=$(ls -S repo/packs/*/* | head -n 1)
+        rm -r repo/parity; pack=$(ls -S repo/packs/*/* | head -n 1)
         dd if=/dev/zero of=$pack bs=1000 seek=3000 count=1 conv=notrunc status=none
         ends 4 'its old contents' $LB restore latest --to-device $other --confirm $other --verify --json";
     let Some(run) = on_disks(&world, script) else { return };

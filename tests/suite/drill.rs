@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::databases::{PG_PROGRAMS, PG_SHOP, pg_ask, pg_new, text};
 use crate::plan_runs::can_confine;
-use crate::program::{Run, finish};
+use crate::program::{NoSideFiles, Run, finish};
 use crate::servers::{are_there, directory, find, succeed};
 use crate::world::{World, make_sample, noise, wait_for};
 
@@ -123,6 +123,7 @@ fn without_privileges_a_drill_still_reads_what_its_owner_may_not() {
 
 #[test]
 fn a_planted_corruption_is_found_and_its_files_are_named() {
+    let _bare = NoSideFiles::begin();
     let world = backed_up();
     fs::write(world.path("source/later"), noise(200_000, 5)).unwrap();
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));

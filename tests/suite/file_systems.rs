@@ -39,7 +39,7 @@ fn holds(script: &str) {
     assert_eq!(run.status, Some(0), "{}\n{}", run.stdout, run.stderr);
 }
 
-fn has_fuse() -> bool {
+pub fn has_fuse() -> bool {
     let import = Command::new("/usr/bin/python3").args(["-c", "import fusepy"]).output();
     let is_there = Path::new("/dev/fuse").exists() && import.is_ok_and(|import| import.status.success());
     if !is_there {

@@ -115,7 +115,8 @@ fn a_host_whose_url_names_no_lock_locks_as_the_repository_records_it() {
     site.url = plain;
     assert_eq!(site.run(&["backup", "source"]).status, Some(0));
     let unlocked: Vec<String> = fake.bucket(|bucket| {
-        let kept = bucket.listed().filter(|(key, _)| !key.contains("/sessions/"));
+        let kept =
+            bucket.listed().filter(|(key, _)| !key.contains("/sessions/") && !key.contains("/parity/"));
         kept.filter(|(_, stored)| stored.retention.is_none()).map(|(key, _)| key.clone()).collect()
     });
     assert_eq!(unlocked, Vec::<String>::new());

@@ -64,3 +64,8 @@ fn redis_files() {
 fn requests_to_serve() {
     try_seeds("serve", parsers::serve);
 }
+
+#[test]
+fn side_files() {
+    try_seeds("side", parsers::side);
+}

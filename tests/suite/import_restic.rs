@@ -11,7 +11,7 @@ use lifeboat::remake::import::restic::address::{in_home, translate};
 use serde_json::Value;
 
 use crate::every_kind::{self, assert_identical};
-use crate::program::{Run, finish};
+use crate::program::{NoSideFiles, Run, finish};
 use crate::sshd::Sshd;
 use crate::world::{World, files_below, noise, tree};
 
@@ -206,6 +206,7 @@ fn damage_is_named_the_rest_is_kept_and_a_later_run_completes_the_import() {
 
 #[test]
 fn what_the_repository_has_lost_since_is_imported_again() {
+    let _bare = NoSideFiles::begin();
     let Some(both) = Both::new("2") else { return };
     let world = &both.world;
     for day in 1..=2u32 {

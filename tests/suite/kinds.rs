@@ -15,7 +15,7 @@ use crate::program::{Run, Sandbox, finish};
 use crate::releases::releases;
 use crate::world::files_below;
 
-type Objects = BTreeMap<String, Vec<u8>>;
+pub type Objects = BTreeMap<String, Vec<u8>>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Harm {

@@ -15,6 +15,7 @@ use lifeboat::base::secret::SecretText;
 use lifeboat::crypto::x25519::Identity;
 
 use crate::cold::fake::{Conditions, Fake};
+use crate::program::NoSideFiles;
 use crate::world::{World, assert_same, files_below, noise, wait_for};
 
 /// Backs `source` up after `change`; the snapshot's id.
@@ -94,6 +95,7 @@ fn the_machine_that_made_a_snapshot_is_not_alarmed_when_it_was_forgotten_and_pru
 
 #[test]
 fn machines_that_share_a_host_name_forget_and_prune_without_an_alarm() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     let source = world.path("source");
     fs::create_dir(&source).unwrap();
@@ -300,6 +302,7 @@ fn backups_forgetting_and_pruning_go_on_side_by_side() {
 
 #[test]
 fn an_index_that_was_lost_or_damaged_is_made_again_from_the_packs() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     back_up(&world, 1);
     back_up(&world, 2);
@@ -394,6 +397,7 @@ fn a_long_backup_that_is_forgotten_while_prune_waits_leaves_no_gap() {
 
 #[test]
 fn a_new_machine_notices_that_all_snapshots_are_gone() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     assert_eq!(world.run(&["check"]).status, Some(0));
     back_up(&world, 1);
@@ -406,6 +410,7 @@ fn a_new_machine_notices_that_all_snapshots_are_gone() {
 
 #[test]
 fn a_snapshot_that_was_away_while_its_key_was_removed_waits_for_a_decision() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     back_up(&world, 1);
     let identity = lifeboat::crypto::x25519::Identity::generate();
@@ -638,6 +643,7 @@ fn nothing_is_forgotten_of_a_job_that_is_overdue_by_its_schedule() {
 
 #[test]
 fn a_pack_of_the_wrong_length_or_without_an_index_costs_only_what_is_unreadable() {
+    let _bare = NoSideFiles::begin();
     for harm in ["extended", "cut", "flipped and unindexed"] {
         let (world, before, pack) = with_a_pack_to_lose();
         let mut bytes = fs::read(&pack).unwrap();
@@ -715,6 +721,7 @@ fn a_replaced_snapshot_returns_beside_a_protected_replacement_and_in_a_resumed_p
 
 #[test]
 fn a_lost_directory_never_passes_for_an_empty_one() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     let source = world.path("source");
     for name in ["lost/a.conf", "kept/b.conf"] {
@@ -774,6 +781,7 @@ fn give_up_elsewhere(world: &World, record: &std::path::Path) {
 
 #[test]
 fn a_prune_elsewhere_does_not_hide_from_a_host_that_its_newest_snapshot_is_lost() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     let all: Vec<String> = (1..=3).map(|number| back_up(&world, number)).collect();
     let lost = world.objects("snapshots").into_iter().find(|path| path.ends_with(&all[2])).unwrap();
@@ -861,6 +869,7 @@ fn the_spare_copy_of_a_list_that_a_killed_prune_left_is_no_damage() {
 
 #[test]
 fn repair_ends_with_4_while_the_record_of_a_snapshot_is_lost() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     let all: Vec<String> = (1..=3).map(|number| back_up(&world, number)).collect();
     let record =
@@ -873,6 +882,7 @@ fn repair_ends_with_4_while_the_record_of_a_snapshot_is_lost() {
 
 #[test]
 fn a_new_epoch_record_forgets_no_loss_and_follows_neither_a_rollback_nor_junk() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     let all: Vec<String> = (1..=3).map(|number| back_up(&world, number)).collect();
     assert_eq!(world.run(&["forget", &all[0], "--prune"]).status, Some(0));
@@ -957,6 +967,7 @@ fn an_undelete_does_not_pass_for_the_release_of_a_protection_that_is_gone() {
 
 #[test]
 fn a_host_notices_a_snapshot_that_was_away_during_a_prune_and_is_back() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     let all: Vec<String> = (1..=2).map(|number| back_up(&world, number)).collect();
     let newest = world.objects("snapshots").into_iter().find(|path| path.ends_with(&all[1])).unwrap();
@@ -975,6 +986,7 @@ fn a_host_notices_a_snapshot_that_was_away_during_a_prune_and_is_back() {
 
 #[test]
 fn a_loss_that_a_host_has_noticed_stops_prune_everywhere_until_the_snapshot_is_back() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     let old = back_up(&world, 1);
     back_up(&world, 2);
@@ -1006,6 +1018,7 @@ fn record_of(world: &World, id: &str) -> std::path::PathBuf {
 
 #[test]
 fn any_machine_misses_a_newest_snapshot_that_is_protected_or_that_an_idle_prune_has_seen() {
+    let _bare = NoSideFiles::begin();
     for words in [&["protect", "latest"][..], &["prune"]] {
         let world = World::new();
         let all: Vec<String> = (1..=2).map(|number| back_up(&world, number)).collect();
@@ -1019,6 +1032,7 @@ fn any_machine_misses_a_newest_snapshot_that_is_protected_or_that_an_idle_prune_
 
 #[test]
 fn an_accepted_gap_covers_neither_another_loss_nor_the_same_one_again() {
+    let _bare = NoSideFiles::begin();
     for comes_back in [false, true] {
         let world = World::new();
         let all: Vec<String> = (1..=4).map(|number| back_up(&world, number)).collect();

@@ -118,6 +118,7 @@ mod generated;
 mod guards;
 mod guides;
 mod habits;
+mod healing;
 mod histories;
 mod hostile_input;
 mod identity;

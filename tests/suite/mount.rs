@@ -14,7 +14,7 @@ use lifeboat::crypto::x25519::Identity;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::program::{Run, finish};
+use crate::program::{NoSideFiles, Run, finish};
 use crate::seaweed::{OWNER, weed};
 use crate::sources::among_mounts;
 use crate::world::{World, assert_same, make_sample, noise, wait_for};
@@ -263,6 +263,7 @@ fn failing_pieces(file: &Path, bytes: &[u8]) -> usize {
 
 #[test]
 fn damage_is_eio_where_it_is_and_never_zeros_not_even_after_a_repair() {
+    let _bare = NoSideFiles::begin();
     if !can_fuse() {
         return;
     }
@@ -293,6 +294,7 @@ fn damage_is_eio_where_it_is_and_never_zeros_not_even_after_a_repair() {
 
 #[test]
 fn a_lost_pack_of_contents_or_of_trees_is_eio() {
+    let _bare = NoSideFiles::begin();
     if !can_fuse() {
         return;
     }

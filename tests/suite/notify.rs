@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::program::Run;
+use crate::program::{NoSideFiles, Run};
 pub use crate::skip::tool;
 use crate::world::World;
 
@@ -147,6 +147,7 @@ fn a_backup_that_fails_is_told_once_and_its_recovery_too() {
 
 #[test]
 fn damage_that_check_finds_is_told_as_critical() {
+    let _bare = NoSideFiles::begin();
     let hook = Hook::start();
     let rules = "[[notify.rule]]\nto = 'hook'\nevents = 'check'\n";
     let world = world(&format!("{rules}[channel.hook]\ntype = 'webhook'\nurl = '{}'\n", hook.url()));

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::program::finish;
+use crate::program::{NoSideFiles, finish};
 pub use crate::skip::can_confine;
 use crate::world::{World, assert_same, make_sample};
 
@@ -253,6 +253,7 @@ fn a_plan_file_that_init_writes_is_built_as_it_is() {
 
 #[test]
 fn plans_are_compared_and_verified() {
+    let _bare = NoSideFiles::begin();
     let world = backed_up();
     let one = build(&world, &plan_file(&world, "one", "", &files(&world, "")));
     let other = build(&world, &plan_file(&world, "one", "", &files(&world, "exclude = [\"small-1\"]")));

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use crate::program::Run;
+use crate::program::{NoSideFiles, Run};
 pub use crate::skip::{can_confine, has_script};
 use crate::world::{World, files_below, this_machine};
 
@@ -96,6 +96,7 @@ fn a_run_that_is_over_leaves_its_record_and_journal_alone() {
 
 #[test]
 fn a_run_is_signed_and_tampering_with_it_is_found_wherever_it_happens() {
+    let _bare = NoSideFiles::begin();
     let world = backed_up();
     let data = format!("[component.data]\nkind = \"files\"\nfrom = {:?}\n", world.path("source"));
     let id = built(&world, "proved", "", &data);

@@ -13,7 +13,7 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use crate::point_in_time::cluster::{Cluster, LEDGER, ids, text};
-use crate::program::finish;
+use crate::program::{NoSideFiles, finish};
 use crate::world::{files_below, this_machine};
 
 #[test]
@@ -100,6 +100,7 @@ fn age(dir: &Path) {
 
 #[test]
 fn only_the_end_of_the_log_passes_for_its_end() {
+    let _bare = NoSideFiles::begin();
     let Some(mut pg) = Cluster::new(None, "14d") else { return };
     pg.ends(0, &["backup", "db"]);
     let (before, _) = (pg.write(3), pg.archive());

@@ -1,5 +1,6 @@
 //! Runs the program as a user does, in an environment of its own.
 
+use std::cell::Cell;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -33,6 +34,9 @@ impl Sandbox {
 
     /// The program with nothing in its environment but a home directory and a search path.
     pub fn command(&self, words: &[&str]) -> Command {
+        if LACKS_SIDE_FILES.get() {
+            remove_side_files(self.home.path(), 2);
+        }
         let mut command = Command::new(env!("CARGO_BIN_EXE_lifeboat"));
         command
             .args(words)
@@ -57,5 +61,35 @@ pub fn finish(mut command: Command) -> Run {
         status: output.status.code(),
         stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
         stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
+    }
+}
+
+thread_local! {
+    static LACKS_SIDE_FILES: Cell<bool> = const { Cell::new(false) };
+}
+
+/// For tests of what is lost. While it lives, each command of this thread finds the repositories of its sandbox
+/// without parity and spares, as an earlier release leaves them.
+pub struct NoSideFiles;
+
+impl NoSideFiles {
+    pub fn begin() -> Self {
+        LACKS_SIDE_FILES.set(true);
+        Self
+    }
+}
+
+impl Drop for NoSideFiles {
+    fn drop(&mut self) {
+        LACKS_SIDE_FILES.set(false);
+    }
+}
+
+fn remove_side_files(dir: &Path, depth: u32) {
+    let _ = std::fs::remove_dir_all(dir.join("parity"));
+    for entry in std::fs::read_dir(dir).into_iter().flatten().flatten() {
+        if depth > 0 && entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            remove_side_files(&entry.path(), depth - 1);
+        }
     }
 }

@@ -8,7 +8,7 @@ use std::process::Command;
 use lifeboat::crypto::x25519::Identity;
 use serde_json::Value;
 
-use crate::program::{Run, finish};
+use crate::program::{NoSideFiles, Run, finish};
 use crate::world::{World, assert_same, files_below, noise};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -232,6 +232,7 @@ fn lead_out(kinds: &[(&str, &[u64])]) {
 
 #[test]
 fn the_remedies_lead_out_of_damaged_packs() {
+    let _bare = NoSideFiles::begin();
     lead_out(&[
         ("shared data", &[]),
         ("protected data", &[2]),
@@ -244,6 +245,7 @@ fn the_remedies_lead_out_of_damaged_packs() {
 
 #[test]
 fn the_remedies_lead_out_of_damaged_records() {
+    let _bare = NoSideFiles::begin();
     lead_out(&[
         ("recorded snapshot", &[1]),
         ("snapshot", &[3]),
@@ -256,6 +258,7 @@ fn the_remedies_lead_out_of_damaged_records() {
 
 #[test]
 fn the_remedies_lead_out_of_a_damaged_record_that_is_protected() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     fs::create_dir(world.path("data")).unwrap();
     fs::write(world.path("data/a"), "a").unwrap();
@@ -302,6 +305,7 @@ fn with_a_flipped_bit(percent: usize) -> World {
 
 #[test]
 fn what_a_restore_can_salvage_is_not_lost_and_one_repair_stores_it_anew() {
+    let _bare = NoSideFiles::begin();
     let world = with_a_flipped_bit(100);
     for words in [&["check", "--read-data", "--json"][..], &["check", "--json"]] {
         let check = world.run(words);
@@ -322,6 +326,7 @@ fn what_a_restore_can_salvage_is_not_lost_and_one_repair_stores_it_anew() {
 
 #[test]
 fn check_names_the_files_that_a_restore_loses_and_a_replacement_is_the_last_step() {
+    let _bare = NoSideFiles::begin();
     let world = with_a_flipped_bit(50);
     let names = |list: &Value| -> Vec<String> {
         let name = |one: &Value| one["path"].as_str().unwrap().rsplit('/').next().unwrap().to_owned();

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use lifeboat::crypto::x25519::Identity;
 
-use crate::program::{Run, Sandbox, finish};
+use crate::program::{NoSideFiles, Run, Sandbox, finish};
 use crate::world::{assert_same, files_below, make_sample, noise};
 
 /// A sandbox with a repository on the replicas `a`, `b` and `c`.
@@ -589,6 +589,7 @@ fn check_finds_a_damaged_copy_by_comparing_where_another_one_was_read() {
 
 #[test]
 fn check_mends_a_damaged_copy_that_it_reads_and_does_not_call_it_damage_then() {
+    let _bare = NoSideFiles::begin();
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     let pack = damaged_in_c(&world);
@@ -1073,6 +1074,7 @@ fn the_only_good_copy_is_not_deleted_with_its_replica() {
 
 #[test]
 fn the_data_of_a_snapshot_whose_record_is_lost_is_not_called_garbage() {
+    let _bare = NoSideFiles::begin();
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     let first = world.objects("c").into_iter().find(|object| object.starts_with("snapshots")).unwrap();

@@ -12,7 +12,7 @@ use crate::databases::{
     self, MARIADB_PROGRAMS, PG_PROGRAMS, PG_SHOP, mariadb_ask, mariadb_new, mariadb_start, pg_ask, pg_new,
     text,
 };
-use crate::program::{Run, Sandbox, finish};
+use crate::program::{NoSideFiles, Run, Sandbox, finish};
 use crate::runbook::Site;
 use crate::servers::{Server, Writer, are_there, find, succeed};
 use crate::world::{World, assert_same, make_sample, noise, this_machine, wait_for};
@@ -403,6 +403,7 @@ fn a_rescue_after_a_newer_backup_says_what_the_server_has_and_how_to_replace_it(
 
 #[test]
 fn a_directory_that_is_damaged_in_the_newest_snapshot_comes_from_the_newest_that_has_it_whole() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     let (inner, other) = (world.path("data/inner/a"), world.path("data/other"));
     fs::create_dir_all(inner.parent().unwrap()).unwrap();
@@ -661,6 +662,7 @@ fn a_backup_that_a_wrong_clock_dated_in_the_future_does_not_hide_newer_data() {
 
 #[test]
 fn a_damaged_snapshot_costs_no_other_job_and_an_older_one_comes_back_with_a_finding() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     for host in ["web1", "db1"] {
         fs::create_dir(world.path(host)).unwrap();

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::databases::text;
-use crate::program::{Run, finish};
+use crate::program::{NoSideFiles, Run, finish};
 use crate::servers::{are_there, succeed};
 use crate::world::{World, assert_same, this_machine};
 
@@ -108,6 +108,7 @@ fn the_option_path_tells_sources_apart_that_look_alike() {
 
 #[test]
 fn only_the_damaged_one_of_two_similar_names_comes_from_an_older_snapshot() {
+    let _bare = NoSideFiles::begin();
     let world = World::new();
     sources(&world);
     let (damaged, similar) = (named(&world, b"B\xfcro").join("f"), named(&world, b"B\xe4ro").join("f"));

@@ -547,6 +547,7 @@ fn each_ci_system_accepts_its_pipeline_whose_steps_restore_and_end_as_the_drill_
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
     fs::write(pack, bytes).unwrap();
+    fs::remove_dir_all(world.path("repo/parity")).unwrap();
     for (words, step) in last {
         let damaged = shell(words, &step, fingerprint);
         assert!(damaged.status == Some(4) && results().contains("<failure"), "{words:?}: {damaged:?}");

@@ -132,7 +132,9 @@ fn attack(url: &str, is_locked: bool) {
         }
         let versions = client.finish(vault.versions(meta.key.as_str())).unwrap();
         let is_own = |version: &&ObjectVersion| !version.is_marker && version.size == meta.size;
-        for version in versions.iter().filter(is_own).filter(|_| is_locked) {
+        for version in
+            versions.iter().filter(is_own).filter(|_| is_locked && !meta.key.as_str().starts_with("parity/"))
+        {
             let gone = client.finish(vault.delete_version(&meta.key, &version.id));
             assert!(matches!(gone, Err(StoreError::Locked { .. })), "{}: {gone:?}", meta.key);
         }

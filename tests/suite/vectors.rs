@@ -4,6 +4,7 @@ use lifeboat::base::hex;
 use lifeboat::base::ids::{ChunkId, ChunkKind, PackName};
 use lifeboat::base::secret::Secret32;
 use lifeboat::chunker::{Chunker, ChunkerParams};
+use lifeboat::crypto::digest::sha256;
 use lifeboat::crypto::sign::{SigningKey, signature_to_text};
 use lifeboat::crypto::x25519::Identity;
 use lifeboat::crypto::{derive, sealed};
@@ -13,6 +14,8 @@ use lifeboat::pack::reader::chunk_id;
 use lifeboat::pack::writer::PackWriter;
 use lifeboat::repo::config::PublicHalves;
 use lifeboat::repo::tree::{decode_entry, encode_entry};
+use lifeboat::store::side::file;
+use lifeboat::store::side::layout::Layout;
 use serde_json::Value;
 
 fn vectors() -> Value {
@@ -173,4 +176,19 @@ fn signatures() {
     assert_eq!(key.public().to_string(), text(&case["public_key"]));
     let signature = key.sign(text(&case["context"]), text(&case["message"]).as_bytes());
     assert_eq!(signature_to_text(&signature), text(&case["signature"]));
+}
+
+#[test]
+fn side_files() {
+    let all: Value = serde_json::from_str(include_str!("../../fixtures/side-vectors.json")).unwrap();
+    for one in list(&all["vectors"]) {
+        let of = |field: &str| number(&one[field]) as usize;
+        let object: Vec<u8> = (1..=of("object_bytes")).map(|at| (at * at % 251) as u8).collect();
+        let layout = Layout {
+            object_bytes: object.len() as u64,
+            shard_bytes: of("shard_bytes"),
+            parity_shards: of("parity_shards"),
+        };
+        assert_eq!(sha256(&file::encode(layout, &object)), text(&one["sha256"]), "{one}");
+    }
 }

@@ -4,6 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
+use crate::program::NoSideFiles;
 use crate::world::{World, make_sample, noise};
 
 fn world() -> World {
@@ -66,6 +67,7 @@ fn shards_read_everything_once_and_a_merge_says_whether_all_have() {
 
 #[test]
 fn damage_that_a_shard_finds_is_in_the_verdict_of_the_merge_and_not_vouched_for() {
+    let _bare = NoSideFiles::begin();
     let world = world();
     let packs = world.objects("packs");
     let damaged = &packs[packs.len() - 1];

@@ -8,6 +8,7 @@ no-links   there are no hard links
 no-modes   modes and owners cannot be set
 close=N    bytes beyond the first N are dropped, and only close says so
 fsync=N    the same, and only fsync says so
+bad=F,S,N  N sectors of the file F, from the number S on, cannot be read; a new file of that name can
 
 With any of them, a rename takes no flags and a directory cannot be synced.
 """
@@ -31,6 +32,9 @@ class OddFileSystem:
         self.habits = {name: value for name, _, value in (word.partition("=") for word in words)}
         self.room = int(self.habits.get("close") or self.habits.get("fsync") or sys.maxsize)
         self.short: set[int] = set()
+        name, first, count = self.habits.get("bad", ".,0,0").split(",")
+        self.bad_file = os.open(os.path.join(root, name), os.O_RDONLY)
+        self.bad_bytes = range(int(first) * 4096, (int(first) + int(count)) * 4096)
 
     def __call__(self, operation: str, *arguments: Any) -> Any:
         return getattr(self, operation)(*arguments)
@@ -104,6 +108,9 @@ class OddFileSystem:
         return os.open(self.real(path), flags & os.O_ACCMODE)
 
     def read(self, _path: str, size: int, offset: int, handle: int) -> bytes:
+        is_hit = offset < self.bad_bytes.stop and self.bad_bytes.start < offset + size
+        if is_hit and os.path.sameopenfile(handle, self.bad_file):
+            raise OSError(errno.EIO, "bad sector")
         return os.pread(handle, size, offset)
 
     def write(self, _path: str, data: bytes, offset: int, handle: int) -> int:

@@ -1,5 +1,6 @@
 //! `lifeboat check`: looks for damage in the repository.
 
+pub(super) mod mending;
 pub(super) mod show;
 
 use std::time::{Duration, Instant};
@@ -16,11 +17,14 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::logs;
 use crate::cli::notifying::{self, Activity};
 use crate::cli::values::{Subset, parse_duration, parse_subset};
+use crate::cli::wear;
 use crate::cli::{opening, replicas};
 use crate::crypto::derive::random_bytes;
 use crate::health::record::Figures;
 use crate::maintain::check::report::CheckReport;
 use crate::maintain::check::{self, CheckOptions, ReadData, check};
+use crate::notify::alarm::advice;
+use crate::notify::event::{Outcome as EventOutcome, Severity};
 use crate::repo::census::take;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
@@ -32,6 +36,7 @@ use crate::store::replicas::status::ReplicaState;
 use crate::sys::clock::SystemClock;
 use crate::sys::parallel;
 use crate::text::escape;
+use crate::text::format;
 
 /// Look for damage in the repository
 ///
@@ -43,6 +48,9 @@ use crate::text::escape;
 /// if it still has them. Once no snapshot lacks anything, or somebody has accepted the damage, the exit
 /// status is 0. It is 5 if packs were not read within --max-age, 6 if a replica could not be read, and 12 if
 /// the key cannot read snapshots, so that none was checked.
+///
+/// Damage that parity or a spare can mend is listed as mendable. It loses nothing, and gives status 4 until
+/// --mend or `lifeboat repair` has written the object back.
 ///
 /// The repository also records which packs were completely read, and when, for checks on every machine.
 ///
@@ -99,8 +107,11 @@ pub struct Args {
           conflicts_with_all = ["read_data", "read_data_subset", "max_time", "shard"])]
     pub merge: bool,
 
+    /// Write back what parity and spares can mend, and add those that are missing, as scheduled checks do
+    #[arg(long, conflicts_with = "shard")]
+    pub mend: bool,
     /// Accept the present damage of this object, named as in the output, for every host and all later checks;
-    /// `none` withdraws everything accepted
+    /// `none` withdraws everything accepted; `mended` resets the count of mended objects, for a new disk
     #[arg(long, value_name = "OBJECT")]
     pub accept: Vec<String>,
 }
@@ -121,6 +132,8 @@ const LISTS_MAX: usize = 8;
 
 /// The value of `--accept` that withdraws everything accepted.
 const NONE: &str = "none";
+/// The value of `--accept` that resets the count of mended objects.
+const MENDED: &str = "mended";
 
 /// The report, and the comparison of the replicas.
 #[derive(Serialize)]
@@ -212,6 +225,10 @@ impl Args {
 /// Runs the check. Returns the outcome and whether all damage was found by reading packs.
 fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outcome, bool), Failure> {
     let options = args.options();
+    if args.mend && context.global.as_of.is_some() {
+        return Err(Failure::usage("--mend writes to the repository, which --as-of only shows"));
+    }
+    context.lists_damage.set(true);
     let repository = opening::repository(context, None, Role::Restorer)?;
     if options.read_data != ReadData::None {
         let keyring = repository.keyring();
@@ -222,6 +239,10 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     }
     let indexed = repository.load_index()?;
     let mut report = examine(context, &indexed, &options)?;
+    if args.mend && !report.lacks_key {
+        let done = mending::after_check(context, &indexed, &mut report, options.until)?;
+        tell_of_mending(context, activity, done.mended.len() as u64);
+    }
     let is_accepted = remember(args, context, &indexed, &mut report)?;
     remember_readings(args, context, indexed.repository(), &mut report);
     describe(activity, &report, options.read_data, &report.remedy());
@@ -259,6 +280,25 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     Ok((report.failure().map_or(compared, Outcome::Told), report.is_of_contents()))
 }
 
+/// A check that has mended everything succeeds, so the failing disk needs a message of its own.
+fn tell_of_mending(context: &Context, activity: &Activity, count: u64) {
+    if count == 0 {
+        return;
+    }
+    let count = format::counted(count, "damaged object", "damaged objects");
+    let (matter, says) = (Some(format!("{}/disk", activity.name)), Some(format!("has mended {count}")));
+    let text = advice(
+        "Nothing is lost by this, but a disk that needs mending should be replaced.",
+        "lifeboat man parity",
+    );
+    notifying::tell(
+        context,
+        &Activity { matter, says, severity: Some(Severity::Warning), ..activity.clone() },
+        EventOutcome::Notice,
+        &text,
+    );
+}
+
 fn examine(
     context: &Context,
     indexed: &IndexedRepository,
@@ -273,7 +313,8 @@ fn examine(
         now: SystemClock.now(),
         is_past: context.global.as_of.is_some(),
     };
-    let report = check(&checking, options)?;
+    let wear = wear::waiting(context, &context.repository(None)?.url);
+    let report = check(&checking, &CheckOptions { wear, ..options.clone() })?;
     progress.finish();
     Ok(report)
 }
@@ -311,10 +352,13 @@ fn remember(
     if args.accept.iter().any(|object| object == NONE) {
         report.known.accepted.clear();
     }
+    if args.accept.iter().any(|object| object == MENDED) {
+        report.known.mended.retain(|_, entry| !entry.is_repaired);
+    }
     let repository = indexed.repository();
     let lost_heads = || take::lost_heads(repository);
     let lost = if args.accept.is_empty() { Vec::new() } else { lost_heads() };
-    for object in args.accept.iter().filter(|object| *object != NONE) {
+    for object in args.accept.iter().filter(|object| ![NONE, MENDED].contains(&object.as_str())) {
         let was_lost = remembered::acknowledge(&repository.history_dir(), object)? && lost.contains(object);
         if !report.accept(object) && !was_lost {
             is_accepted = false;
@@ -330,8 +374,10 @@ fn remember(
     if report.known != *indexed.damage() {
         remember_damage(context, indexed, &report.known);
     }
+    let choice = context.repository(None)?;
     // If this fails, `status` goes by what it has seen before, and says when that was.
-    let _ = logs::learn(context, (repository, &context.repository(None)?.title()), None);
+    let _ = logs::learn(context, (repository, &choice.title()), None);
+    let _ = wear::note(context, &choice.title(), &choice.url, report.known.mended.clone());
     Ok(is_accepted)
 }
 

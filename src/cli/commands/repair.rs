@@ -5,7 +5,10 @@
 
 mod copies;
 mod show;
+mod sides;
 mod snapshots;
+
+use std::collections::BTreeSet;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
@@ -20,25 +23,29 @@ use crate::maintain::check::report::{CheckReport, Finding, Severity};
 use crate::maintain::repair::small::{repair_small, restore_slot};
 use crate::maintain::repair::{RepairReport, repair_index, set_aside};
 use crate::maintain::restart;
+use crate::maintain::sides::mend::Reach;
 use crate::repo::open::Repository;
 use crate::repo::remedy::Remedy;
 use crate::repo::validity::epoch_store::EpochError;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
 use crate::sys::clock::SystemClock;
 use crate::sys::process;
 use crate::text::{escape, format};
 
 /// Repair all that can be repaired without loss, and name the next step
 ///
-/// Lists what is damaged, and repairs it from the rest of the repository: the config, key slots, and the
-/// records of `forget` and `prune` from their spare copies, the index from the packs, and replicas from each
-/// other. Copies what is intact out of damaged packs. Whatever it replaces is kept below `aside/`.
-/// If something is left that needs a decision, it names the command. A restorer's key is required.
+/// Lists what is damaged, and repairs it from the rest of the repository: objects from their parity or spare
+/// copies, the index from the packs, and replicas from each other. Adds parity and spares to the objects that
+/// lack them. Copies what is intact out of packs that cannot be mended. If something is left that needs a
+/// decision, it names the command. A restorer's key is required.
 ///
-/// It reads only packs that are known to be damaged, or missing from the index. `lifeboat check --read-data`
-/// finds damage in the others, and `lifeboat replica sync --deep` in every replica's copy of them.
+/// It reads every object that has parity or a spare, unless the repository is in a bucket: there it reads what
+/// is known to be damaged, and `lifeboat check --read-data` finds the rest. `lifeboat replica sync --deep` reads
+/// every replica's copy. You can interrupt it at any time.
 ///
 /// If the config itself is lost, name the key from `lifeboat key export` with --identity. The exit status is
-/// 4 if something is lost or cannot be repaired.
+/// 4 if something is lost or cannot be repaired, and 3 if parity could not be added.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat repair --dry-run": "Show what needs repair.",
@@ -51,6 +58,9 @@ pub struct Args {
     #[arg(long, short = 'n')]
     pub dry_run: bool,
 
+    /// Read only what is known to be damaged, and add no parity
+    #[arg(long)]
+    pub quick: bool,
     /// Give up lost data: replace each damaged snapshot with what is left of it
     ///
     /// A last resort, so that `lifeboat prune` works again. Lost parts of files become zeros, and lost
@@ -78,12 +88,13 @@ pub struct Args {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
+    context.lists_damage.set(true);
     let repository = opening::changing(context, None, Role::Restorer, "repairing")?;
     let mut copies = copies::repair(context, &repository, args.dry_run);
     replace_epoch(args, context, &repository)?;
     let plan = check::survey(context, &repository, true)?;
     show::plan(context, &plan)?;
-    let mut report = mend(args, context, &repository, &plan)?;
+    let (mut report, is_protected) = mend(args, context, &repository, &plan)?;
     report.kept_aside.append(&mut copies.kept_aside);
     if !context.output.json {
         show::done(context, &report, &copies, args.dry_run)?;
@@ -121,18 +132,19 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     Ok(match if args.dry_run { Outcome::Done } else { check::record(context, &found, &remedy)? } {
         _ if args.snapshots && !damaged.is_empty() => Outcome::Told(ErrorKind::Damage),
         _ if args.dry_run && found.findings.iter().any(stays) => Outcome::Told(ErrorKind::Damage),
+        Outcome::Done if !is_protected => Outcome::Told(ErrorKind::Partial),
         Outcome::Done if !args.dry_run => replicas::ended(context, repository.client()),
         outcome => outcome,
     })
 }
 
-/// Does all that loses nothing.
+/// Does all that loses nothing. Also returns false if side files could not be added.
 fn mend(
     args: &Args,
     context: &Context,
     repository: &Repository,
     plan: &CheckReport,
-) -> Result<RepairReport, Failure> {
+) -> Result<(RepairReport, bool), Failure> {
     let mut restored = Vec::new();
     for slot in &args.slot {
         let unknown = || {
@@ -141,13 +153,21 @@ fn mend(
         };
         restored.push(restore_slot(repository, slot, args.dry_run)?.ok_or_else(unknown)?.to_string());
     }
+    let mut sides = sides::repair(args, context, repository, plan)?;
     let progress = context.output.progress();
     let mut report =
         repair_index(repository, &progress, context.interrupt()?, args.dry_run, SystemClock.now())?;
     progress.finish();
     report.objects_mended.append(&mut restored);
+    if report.packs_indexed > 0 && !args.dry_run && !args.quick && sides.refusal.is_none() {
+        let later = sides::run(context, repository, &BTreeSet::new(), Reach::Unprotected)?;
+        (sides.sides_added, sides.refusal) = (sides.sides_added + later.sides_added, later.refusal);
+    }
+    report.objects_mended.extend(sides.mended.iter().map(Key::to_string));
+    report.sides_added = sides.sides_added;
     set_aside(repository, plan, &mut report, args.dry_run)?;
-    Ok(report)
+    // A store that knows no side files costs only a warning.
+    Ok((report, matches!(sides.refusal, None | Some(StoreError::Denied { .. }))))
 }
 
 /// The next step for what was `found` after the repair, or in a dry run before it.
@@ -159,6 +179,10 @@ fn next(found: &CheckReport, damaged: &[Damaged], is_dry_run: bool) -> Remedy {
         let lost = one.consequence.snapshots.iter().filter(|id| found.lost_snapshots.contains(*id));
         let snapshots: Vec<SnapshotId> = lost.filter_map(|id| SnapshotId::parse(id)).collect();
         match &one.remedy {
+            // The store has refused it, and a warning has said why. Nothing is lost, so nothing is given up.
+            _ if one.is_mendable && Key::new(&one.object).is_ok_and(|key| !key.kind().traits().has_spare) => {
+                Remedy::None
+            }
             Remedy::Repair if is_dry_run || damaged.iter().any(|one| one.remedy != Remedy::None) => {
                 Remedy::None
             }

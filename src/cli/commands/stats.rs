@@ -52,6 +52,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         ("segments stored", format::count(repository.segments), format::size(repository.segment_bytes)),
         ("snapshots stored", format::count(repository.snapshots), format::size(repository.snapshot_bytes)),
         ("log files stored", format::count(repository.log_files), format::size(repository.log_bytes)),
+        ("parity and spares", format::count(repository.side_files), format::size(repository.side_bytes)),
         ("other objects", format::count(repository.others), format::size(repository.other_bytes)),
     ] {
         table.row([what.to_owned(), count, size]);

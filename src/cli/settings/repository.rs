@@ -11,6 +11,7 @@ use crate::schema::keys::keys;
 use crate::store::foreign;
 use crate::store::replicas::spec::{self, ReadPolicy};
 use crate::store::s3::options::with_option;
+use crate::store::side::share::Share;
 use crate::store::ssh::address::SshAddress;
 use crate::sys::home::Home;
 
@@ -23,6 +24,9 @@ const REPLICA_NAME: Kind = Kind::Checked("a name in quotes: letters, digits, `.`
 });
 const FINGERPRINT: Kind = Kind::Checked("a fingerprint in quotes: 32 or 64 hexadecimal digits", |text| {
     fingerprint::digits(text).map(drop).ok_or_else(|| "this is not a fingerprint".to_owned())
+});
+const PARITY: Kind = Kind::Checked("\"on\", \"off\", or a percentage in quotes, such as \"10%\"", |text| {
+    Share::parse(text).map(drop)
 });
 const ROLES: &[&str] = &["required", "mirror"];
 
@@ -51,6 +55,9 @@ keys! {
         passphrase_file: Option<PathBuf>,
         /// A command for `sh -c` whose first line of output is the passphrase.
         passphrase_command: Option<String>,
+        /// How much parity new data gets, to mend bad sectors: up to "25%", and "on" is "3%" (default: on in a
+        /// directory and over SSH, off in a bucket). See lifeboat-parity(7).
+        parity: Option<String> = PARITY,
         /// Upload limit, in bytes per second.
         limit_upload: Option<u64>,
         /// Download limit, in bytes per second.

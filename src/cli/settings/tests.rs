@@ -126,7 +126,7 @@ fn tables(fields: &[Field], path: &str, text: &mut String) {
             Kind::Checked(..) if field.name == "url" => format!("'/{}'", path.replace('.', "/")),
             Kind::Value(..) | Kind::Checked(..) if field.name.starts_with("keep_") => "'30d'".to_owned(),
             Kind::Checked(..) if field.name == "time_zone" => "'UTC'".to_owned(),
-            Kind::Checked(..) if field.name == "max_forget" => "'25%'".to_owned(),
+            Kind::Checked(..) if matches!(field.name, "max_forget" | "parity") => "'25%'".to_owned(),
             Kind::Checked(..) if matches!(field.name, "from" | "until") => "'08:00'".to_owned(),
             Kind::Words(words) => format!("'{}'", words[0]),
             Kind::Checked(..) if field.name == "schedule" => "'hourly'".to_owned(),

@@ -22,6 +22,7 @@ use crate::pack::reader::pack_key;
 use crate::repo::keys::publisher::verify_segment;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::session::Session;
+use crate::store::key::Key;
 
 /// The folder in the cache, with one folder for each session.
 const FOLDER: &str = "unpublished";
@@ -115,15 +116,27 @@ fn publish_notes(repository: &Repository, dir: &Path, host: &str, now: Timestamp
     let notes = fs::read_dir(dir).ok()?.flatten().filter_map(|entry| fs::read(entry.path()).ok());
     let notes = notes.filter_map(|note| segment::decode_segment(keyring.index_identities(), &note).ok());
     let (mut rows, mut listings) = (SegmentRows::default(), HashMap::new());
-    for note in notes.filter(is_own) {
-        let [pack] = note.rows.packs[..] else { continue };
-        let key = pack_key(&pack.name);
-        // A writer may list packs, but not look at one.
-        let folder = key[..=key.rfind('/')?].to_owned();
+    // A writer may list packs, but not look at one.
+    let mut size_of = |key: &Key| {
+        let folder = format!("{}/", key.split().0);
         if !listings.contains_key(&folder) {
             listings.insert(folder.clone(), client.list_stored(&folder).ok()?);
         }
-        if listings[&folder].iter().any(|meta| meta.key.as_str() == key && meta.size == pack.sealed_len) {
+        Some(listings[&folder].iter().find(|meta| meta.key == *key).map(|meta| meta.size))
+    };
+    for note in notes.filter(is_own) {
+        let [pack] = note.rows.packs[..] else { continue };
+        let key = Key::new(pack_key(&pack.name)).ok()?;
+        let mut is_whole = size_of(&key)? == Some(pack.sealed_len);
+        if let [side] = &client.sides_of(std::slice::from_ref(&key))[..]
+            && is_whole
+            && size_of(side)?.is_none()
+        {
+            // A writer that may not read the pack to make up for its side file stores the chunks again.
+            is_whole =
+                client.get_bounded(&key, pack.sealed_len).map(|body| client.add_side(&key, &body)).is_ok();
+        }
+        if is_whole {
             rows.append(note.rows);
         }
     }

@@ -15,6 +15,8 @@ pub const CHUNK_MAX_BYTES: usize = 8 << 20;
 pub const PACK_TARGET_BYTES: usize = 32 << 20;
 /// The largest pack a reader accepts.
 pub const PACK_MAX_BYTES: u64 = 1 << 30;
+/// The unit in which disks fail.
+pub const SECTOR_BYTES: usize = 4096;
 pub const PACK_MAX_BLOCKS: usize = 1 << 20;
 pub const PACK_MAX_CHUNKS: usize = 1 << 24;
 /// The hexadecimal digit that starts the name of every tree pack, and of no data pack. It lets a store keep

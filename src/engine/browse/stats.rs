@@ -65,6 +65,9 @@ pub struct RepositoryStats {
     /// The archived log of databases.
     pub log_files: u64,
     pub log_bytes: u64,
+    /// Parity and spares.
+    pub side_files: u64,
+    pub side_bytes: u64,
     /// Keys, records, runbooks, and all else that the store holds.
     pub others: u64,
     pub other_bytes: u64,
@@ -149,6 +152,7 @@ fn repository_stats(reading: &Reading<'_>) -> Result<RepositoryStats, BrowseErro
             ObjectKind::Pack => (&mut stats.packs, &mut stats.pack_bytes),
             ObjectKind::Segment => (&mut stats.segments, &mut stats.segment_bytes),
             ObjectKind::Snapshot => (&mut stats.snapshots, &mut stats.snapshot_bytes),
+            ObjectKind::Parity => (&mut stats.side_files, &mut stats.side_bytes),
             ObjectKind::Log => (&mut stats.log_files, &mut stats.log_bytes),
             ObjectKind::Config
             | ObjectKind::Generation
@@ -161,7 +165,6 @@ fn repository_stats(reading: &Reading<'_>) -> Result<RepositoryStats, BrowseErro
             | ObjectKind::Runbook
             | ObjectKind::Probe
             | ObjectKind::Aside
-            | ObjectKind::Parity
             | ObjectKind::Barrier
             | ObjectKind::EarlyClaim
             | ObjectKind::Foreign => (&mut stats.others, &mut stats.other_bytes),

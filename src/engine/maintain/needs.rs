@@ -32,6 +32,7 @@ use crate::repo::wal::name::Stored;
 use crate::store::client::Client;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
+use crate::store::side;
 use crate::sys::clock::SystemClock;
 
 /// The verdicts on some objects.
@@ -97,6 +98,7 @@ pub fn goes_at_once(key: &str) -> bool {
         | ObjectKind::Epoch
         | ObjectKind::Slot
         | ObjectKind::Probe
+        | ObjectKind::Parity
         | ObjectKind::EarlyClaim => false,
         // These are never garbage.
         ObjectKind::Config
@@ -104,7 +106,6 @@ pub fn goes_at_once(key: &str) -> bool {
         | ObjectKind::Evidence
         | ObjectKind::Runbook
         | ObjectKind::Aside
-        | ObjectKind::Parity
         | ObjectKind::Barrier
         | ObjectKind::Foreign => false,
     }
@@ -171,6 +172,14 @@ pub fn judge(
             | ObjectKind::Foreign => continue,
         };
         needs.by_key.extend(own.into_iter().map(str::to_owned).zip(verdicts));
+    }
+    // A side file on too few replicas follows its object. One behind a marker can be made again.
+    if merged.is_none() && keys.iter().any(|key| ObjectKind::of(key) == ObjectKind::Parity) {
+        for meta in repository.client().list("")? {
+            let need = needs.by_key.get(meta.key.as_str()).copied().unwrap_or(Need::Needed);
+            let own = side::key_of(&meta.key).and_then(|side| needs.by_key.get_mut(side.as_str()));
+            own.into_iter().filter(|_| need != Need::Unknown).for_each(|own| *own = need);
+        }
     }
     if epoch_store::is_undecided(repository.client(), &kept.visibility.epoch) {
         let garbage =

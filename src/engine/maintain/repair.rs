@@ -36,8 +36,10 @@ use crate::store::key::Key;
 /// The result of a repair, or of its dry run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct RepairReport {
-    /// Damaged or missing small objects and spare copies that were rewritten from their counterpart.
+    /// Damaged or missing objects, spare copies and side files that were rewritten from their counterpart.
     pub objects_mended: Vec<String>,
+    /// Objects that got parity or a spare.
+    pub sides_added: u64,
     /// Leftovers that were removed: spare copies of deleted objects, and damaged ones that nothing needs.
     pub leftovers_deleted: Vec<String>,
     /// Decisions that were discarded because no copy is intact.
@@ -118,7 +120,9 @@ pub fn repair_index(
                 rows.add_pack(PackRow { name, kind: directory.kind, sealed_len: len }, &directory);
                 report.packs_indexed += 1;
             }
-            Err(ReadError::Fetch { source, .. }) if !source.is_not_found() => return Err(source.into()),
+            Err(ReadError::Fetch { source, .. }) if source.kind() != ErrorKind::Damage => {
+                return Err(source.into());
+            }
             Err(error) => report.packs_unusable.push((name, chain(&error))),
         }
         if rows.chunks.len() >= limits::SEGMENT_TARGET_CHUNKS && !is_dry_run {

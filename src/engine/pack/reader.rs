@@ -137,6 +137,9 @@ impl PackReader {
         is_right: impl Fn(ChunkKind, &ChunkId, &[u8]) -> bool,
     ) -> Result<Directory, PackError<E>> {
         let directory = self.read_directory(fetch)?;
+        // The padding may fill whole pieces, which nothing else decrypts.
+        let frames_end = directory.blocks.iter().map(|block| u64::from(block.frame_len)).sum();
+        self.read_range(frames_end..self.plain_len, fetch)?;
         let mut decompressor = Decompressor::new().map_err(PackError::Block)?;
         for block in &directory.blocks {
             let frame = u64::from(block.offset)..u64::from(block.offset) + u64::from(block.frame_len);

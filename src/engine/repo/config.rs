@@ -271,6 +271,7 @@ impl Config {
                 let spare = spare::read(client, &config_key(), limits::CONFIG_MAX_BYTES);
                 spare
                     .and_then(|body| Self::decode(&body, &location).ok())
+                    .inspect(|_| client.watch().note_mended(&config_key()))
                     .map_or(read, |config| Ok(Ok(config)))
             }
             Some(site @ (Site::Foreign(_) | Site::Occupied)) => return Err(Self::explain(client, site)),

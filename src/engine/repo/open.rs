@@ -32,6 +32,7 @@ use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::kind::ObjectKind;
+use crate::store::side;
 use crate::sys::file::create_private_dir;
 
 /// This machine's directories for data about repositories.
@@ -208,6 +209,16 @@ impl Repository {
             }
             checked => checked,
         }
+    }
+
+    /// The lengths of the packs' side files; none if they cannot be listed.
+    pub fn pack_sides(&self) -> HashMap<PackName, u64> {
+        let listed =
+            self.client.list(&format!("{}{}", side::PREFIX, ObjectKind::Pack.prefix())).unwrap_or_default();
+        listed
+            .iter()
+            .filter_map(|meta| Some((pack_name(side::object_of(&meta.key)?.as_str())?, meta.size)))
+            .collect()
     }
 
     /// The packs in the store, with their lengths; if `surely`, only those that are on enough replicas.

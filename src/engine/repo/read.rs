@@ -7,10 +7,12 @@ mod cache;
 pub mod cold;
 pub mod damage;
 pub mod extents;
+mod mended;
 mod salvage;
 mod search;
 mod spans;
 pub mod verified;
+pub mod wear;
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
@@ -21,6 +23,7 @@ use bytes::Bytes;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::secret::Secret32;
+use crate::base::time::Timestamp;
 use crate::base::{limits, recycle};
 use crate::compress::{CompressError, Decompressor};
 use crate::crypto::x25519::Identity;
@@ -33,6 +36,7 @@ use crate::repo::open::Repository;
 use crate::repo::read::ahead::ReadAhead;
 use crate::repo::read::cache::BlockCache;
 use crate::repo::read::damage::KnownDamage;
+use crate::repo::read::mended::Mendings;
 use crate::repo::tree::{self, ChunkList, Entry, LeftOut, TreeError};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
@@ -99,9 +103,10 @@ pub struct IndexedRepository {
     ahead: ReadAhead,
     /// The last pack that was damaged in one replica and intact in another.
     rescued: Mutex<Option<(PackName, Bytes)>>,
+    mendings: Mendings,
     /// The most recently salvaged block.
     salvaged: Mutex<Option<((PackName, u32), Bytes)>>,
-    /// Held while replicas are compared, so that other threads wait and reuse the result.
+    /// Held while replicas are compared or a pack is mended, so that other threads wait and reuse the result.
     rescuing: Mutex<()>,
     /// True after searching all packs for chunks that are not in the index.
     searched: Mutex<bool>,
@@ -120,6 +125,7 @@ impl IndexedRepository {
             index,
             damage,
             met: Mutex::default(),
+            mendings: Mendings::default(),
             data_key,
             meta_key,
             readers,
@@ -150,8 +156,14 @@ impl IndexedRepository {
     }
 
     /// The updated damage record, or `None` if this run found no new damage.
-    pub fn newly_known(&self) -> Option<KnownDamage> {
+    pub fn newly_known(&self, now: Timestamp) -> Option<KnownDamage> {
         let mut known = self.damage.clone();
+        self.repository
+            .client()
+            .watch()
+            .mended()
+            .iter()
+            .for_each(|key| known.mended.found(key.as_str(), now));
         for (pack, offset) in &*self.met.lock().unwrap_or_else(PoisonError::into_inner) {
             known.packs.entry(*pack).or_default().blocks.insert(*offset);
         }
@@ -194,10 +206,6 @@ impl IndexedRepository {
 
     pub fn verify(&self, kind: ChunkKind, id: &ChunkId, plain: &[u8]) -> bool {
         self.id_of(kind, plain) == *id
-    }
-
-    pub fn fetch(&self, pack: &PackName, range: Range<u64>) -> Result<Bytes, StoreError> {
-        self.repository.client().get_range(&Key::new(pack_key(pack))?, range)
     }
 
     /// A reader for a pack of `sealed_len` bytes; its header is read at most once.
@@ -254,7 +262,7 @@ impl IndexedRepository {
             Err(error) if error.kind() == ErrorKind::Damage => error,
             Err(error) => return Err(error),
         };
-        // Another replica may have a better copy of the pack.
+        // Another replica or the side file may give a better copy of the pack.
         let key = (location.pack, location.block_offset);
         let copied = self.from_copies(&pack_row(location), |reader, fetch| {
             let block = Bytes::from(block_of(reader, location, &mut |range| fetch(range)).ok()?);
@@ -280,7 +288,7 @@ impl IndexedRepository {
 
     /// Reads one plaintext range of a pack. If verification fails, refetches both the range and the header,
     /// because damage in the header's last bytes only shows when data is decrypted. If that fails too, tries
-    /// the other replicas.
+    /// the other replicas and the side file.
     pub fn read_plain(
         &self,
         pack: &PackName,
@@ -306,7 +314,7 @@ impl IndexedRepository {
             Ok(read) => {
                 if was_damaged {
                     // Best effort: compare all replicas to find and replace the damaged copy.
-                    let _ = self.from_copies(&row, |_, _| Some(()));
+                    let _ = self.read_from_replicas(&row, |_, _| Some(()));
                 }
                 Ok(read)
             }
@@ -443,7 +451,7 @@ impl IndexedRepository {
     }
 }
 
-fn pack_row(location: &Location) -> PackRow {
+pub fn pack_row(location: &Location) -> PackRow {
     PackRow { name: location.pack, kind: location.kind, sealed_len: location.pack_len }
 }
 

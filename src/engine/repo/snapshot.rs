@@ -9,6 +9,7 @@ pub mod made;
 pub mod mass_change;
 pub mod remembered;
 pub mod session;
+pub mod spares;
 pub mod twins;
 
 use std::cell::Cell;
@@ -504,6 +505,11 @@ pub(super) fn read_object(
 /// A snapshot's object: its hash and its contents.
 type ReadObject = (ObjectHash, Result<Snapshot, SnapshotError>);
 
+/// The objects of all records, with those that spares stand in for.
+pub(super) fn stored(client: &Client, keyring: &Keyring) -> Result<Vec<ObjectMeta>, SnapshotError> {
+    spares::list(client, keyring, ObjectKind::Snapshot.prefix()).map_err(SnapshotError::Store)
+}
+
 /// All stored snapshots, including forgotten and void ones; damaged ones at the end.
 pub fn list_all(client: &Client, keyring: &Keyring) -> Result<Vec<Listed>, SnapshotError> {
     list_again(client, keyring, Vec::new())
@@ -516,12 +522,7 @@ pub fn list_again(
     earlier: Vec<Listed>,
 ) -> Result<Vec<Listed>, SnapshotError> {
     keyring.meta_identities("listing snapshots")?;
-    read_listed(
-        client,
-        keyring,
-        client.list(ObjectKind::Snapshot.prefix()).map_err(SnapshotError::Store)?,
-        earlier,
-    )
+    read_listed(client, keyring, stored(client, keyring)?, earlier)
 }
 
 /// Like [`list_again`], for the objects `metas`.

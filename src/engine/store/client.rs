@@ -26,6 +26,9 @@ use crate::store::key::Key;
 use crate::store::prefetch::{Answer, Prefetch, Read};
 use crate::store::recall::Recall;
 use crate::store::replicas::Set;
+use crate::store::side::file;
+use crate::store::side::share::Share;
+use crate::store::side::watch::{Observer, Watch};
 use crate::store::ssh::ServerFacts;
 use crate::store::vault::LockPolicy;
 use crate::store::{ObjectMeta, Store, StoreFuture};
@@ -50,6 +53,9 @@ pub struct Client {
     looks_first: Arc<AtomicBool>,
     pub(super) recall: Option<Recall>,
     pub(super) prefetch: Prefetch,
+    /// `None` for a client that writes no side files at all.
+    pub(super) share: Option<Share>,
+    watch: Watch,
 }
 
 /// Decides when to stop waiting for an unresponsive store, which happens only after an interrupt.
@@ -82,14 +88,23 @@ impl Client {
             Some(_) => None,
             None => Some(Executor::shared(&*store)?),
         };
-        let (patience, looks_first, recall, prefetch) = Default::default();
-        Ok(Client { store, executor, patience, looks_first, recall, prefetch })
+        let (patience, looks_first, recall, prefetch, share, watch) = Default::default();
+        Ok(Client { store, executor, patience, looks_first, recall, prefetch, share, watch })
     }
 
     /// Makes the client stop waiting for an unresponsive store shortly after `interrupt` is set.
     pub fn with_interrupt(mut self, interrupt: &Interrupt) -> Client {
         self.patience = GracePeriod { interrupt: interrupt.clone(), is_over: Arc::default() };
         self
+    }
+
+    /// Makes the client write side files, with this `share` of parity.
+    pub fn with_sides(self, share: Share, observer: Option<Observer>) -> Client {
+        Client { share: Some(share), watch: Watch::new(observer), ..self }
+    }
+
+    pub fn watch(&self) -> &Watch {
+        &self.watch
     }
 
     pub fn store(&self) -> &Arc<dyn Store> {
@@ -105,7 +120,13 @@ impl Client {
         self.looks_first.store(true, Ordering::Relaxed);
     }
 
+    /// Creates an object, and then its side file.
     pub fn create(&self, key: &Key, body: Bytes) -> Result<(), StoreError> {
+        self.create_alone(key, body.clone()).map(|()| self.add_side(key, &body))
+    }
+
+    /// Creates an object whose side file the caller looks after.
+    pub fn create_alone(&self, key: &Key, body: Bytes) -> Result<(), StoreError> {
         if self.looks_first.load(Ordering::Relaxed) && key.is_contested() && self.stat(key).is_ok() {
             return Err(StoreError::AlreadyExists { location: self.location(), key: key.to_string() });
         }
@@ -317,10 +338,16 @@ impl Client {
             return self.on_a_thread(&name, bytes, move || client.create(&key, body));
         };
         self.prefetch.outdate(&key);
-        let ((tell, outcome), store) = (mpsc::channel(), Arc::clone(&self.store));
+        let ((tell, outcome), store, contents) = (mpsc::channel(), Arc::clone(&self.store), body.clone());
         // The receiver is gone if the run was interrupted.
         executor.runtime().spawn(async move { drop(tell.send(store.create(&key, body).await)) });
-        Pending { outcome, done: None, client, key: name.to_string(), bytes }
+        let object = Pending { outcome, done: None, client: self.clone(), key: name.to_string(), bytes };
+        let Some(layout) = self.layout_of(&name, bytes as u64) else { return object };
+        self.on_a_thread(&name.clone(), bytes, move || {
+            let side = file::encode(layout, &contents);
+            drop(contents);
+            object.wait().map(|()| client.excuse(client.store_side(&name, side)))
+        })
     }
 
     /// Lets another thread `create` the object `key` of `bytes`.

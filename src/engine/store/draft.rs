@@ -11,10 +11,13 @@ use crate::base::recycle;
 use crate::store::client::{Client, Pending};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::side::{self, file};
 
 /// A store's own place for an unfinished object. Dropping it leaves nothing behind.
 pub trait Spool: Send + Sync + fmt::Debug {
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), StoreError>;
+
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), StoreError>;
 
     /// Makes it an object, as [`crate::store::Store::create`] does.
     fn create(self: Box<Self>) -> Result<(), StoreError>;
@@ -72,13 +75,30 @@ impl Draft {
             return Err(StoreError::Io { location, key, action: "write", source });
         }
         Ok(match self.body {
-            Body::Spool(spool) => client.on_a_thread(&self.key, len as usize, || spool.create()),
+            Body::Spool(spool) => {
+                let (own, key) = (client.clone(), self.key.clone());
+                client.on_a_thread(&self.key, len as usize, move || create_spooled(&own, &key, spool, len))
+            }
             Body::Memory(body) => {
                 let body = body.into_inner().unwrap_or_else(PoisonError::into_inner);
                 client.create_in_background(self.key, recycle::into_bytes(body))
             }
         })
     }
+}
+
+/// Makes `spool` the object `key` of `len` bytes, and then creates its side file, which is spooled too.
+fn create_spooled(client: &Client, key: &Key, spool: Box<dyn Spool>, len: u64) -> Result<(), StoreError> {
+    let Some((layout, side_key)) = client.layout_of(key, len).zip(side::key_of(key)) else {
+        return spool.create();
+    };
+    let side = Draft::begin(client, side_key, layout.file_bytes() as usize);
+    let written =
+        file::write(layout, |at, buffer| spool.read_at(at, buffer), |at, bytes| side.write_at(at, bytes));
+    let side = written.map(|()| side);
+    spool.create()?;
+    client.excuse(side.and_then(|side| side.create_in_background(client, layout.file_bytes())?.wait()));
+    Ok(())
 }
 
 #[cfg(test)]

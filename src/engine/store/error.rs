@@ -11,6 +11,7 @@ use bytes::Bytes;
 use rustix::io::Errno;
 
 use crate::base::error_kind::ErrorKind;
+use crate::store::action::Action;
 use crate::sys::quote;
 
 /// A failed store operation: `location` names the store, `key` the object or other resource, and `action` the
@@ -201,6 +202,7 @@ impl StoreError {
             | StoreError::ShortRead { .. }
             | StoreError::TooLarge { .. }
             | StoreError::Refused { .. } => ErrorKind::Damage,
+            StoreError::Io { .. } if self.is_unreadable() => ErrorKind::Damage,
             StoreError::NoStore { .. } => ErrorKind::NoRepository,
             StoreError::Unsupported { .. } | StoreError::InvalidKey { .. } => ErrorKind::Usage,
             StoreError::Cold { .. } => ErrorKind::Waiting,
@@ -218,10 +220,18 @@ impl StoreError {
             | StoreError::Refused { .. }
             | StoreError::Denied { .. }
             | StoreError::Cold { .. } => true,
-            // The disk can no longer read these bytes.
-            StoreError::Io { source, .. } => source.raw_os_error() == Some(Errno::IO.raw_os_error()),
+            // The disk has failed, or the file system has found its own checksums or structures wrong.
+            StoreError::Io { source, .. } => {
+                matches!(Errno::from_io_error(source), Some(Errno::IO | Errno::BADMSG | Errno::UCLEAN))
+            }
             _ => false,
         }
+    }
+
+    /// Whether the disk cannot read some of the bytes that were asked for.
+    pub fn is_unreadable(&self) -> bool {
+        matches!(self, StoreError::Io { action, .. } if *action == Action::Get.as_str())
+            && self.is_of_one_object()
     }
 
     /// Whether the store has the object and does not hand it out, which says nothing about its state.

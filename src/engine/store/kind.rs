@@ -48,7 +48,7 @@ kinds! {
     Probe = "probe/",
     /// What a repair has replaced.
     Aside = "aside/",
-    /// Reserved for a later release.
+    /// The side file of an object of another kind: its spare copy or its parity.
     Parity = "parity/",
     /// What stops the writers of the first release.
     Barrier = "gc/",
@@ -78,7 +78,18 @@ pub enum Rank {
     Records,
     Commit,
     /// It makes a place a repository.
-    Last,
+    Config,
+    /// Nothing refers to it, so nothing waits for it.
+    Side,
+}
+
+/// What the side file of an object holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Side {
+    /// A copy, on every store.
+    Spare,
+    /// Parity, where that is switched on.
+    Parity,
 }
 
 /// One row of the table of kinds.
@@ -90,7 +101,10 @@ pub struct Traits {
     pub is_temporary: bool,
     /// Several hosts may try to create one key, so that one has to win. Other names are used once.
     pub is_contested: bool,
+    /// A copy lies beside it, under a key of the same kind.
     pub has_spare: bool,
+    /// See `store::side`, which gives spares to packs of trees too.
+    pub side: Option<Side>,
     /// It is written before anything can be deleted, so it may use the reserve of a full disk.
     pub frees_room: bool,
     /// Such objects are nearly all of a repository's size, and are read only on request.
@@ -114,29 +128,33 @@ impl ObjectKind {
             is_temporary: false,
             is_contested: false,
             has_spare: false,
+            side: None,
             frees_room: false,
             is_bulk: false,
             locking: Locking::Always,
             rank: Rank::Records,
         };
+        let sealed = Traits { side: Some(Side::Parity), ..plain };
         let vital = Traits { is_contested: true, has_spare: true, frees_room: true, ..plain };
         let unlocked = Traits { is_contested: true, locking: Locking::Never, ..plain };
         match self {
-            Self::Config => Traits { rank: Rank::Last, frees_room: false, ..vital },
+            Self::Config => Traits { rank: Rank::Config, frees_room: false, ..vital },
             Self::Generation | Self::Slot => vital,
-            Self::Pack => Traits { is_data: true, is_bulk: true, rank: Rank::Contents, ..plain },
-            Self::Segment => Traits { rank: Rank::Index, ..plain },
-            Self::Snapshot => Traits { is_data: true, rank: Rank::Commit, ..plain },
+            Self::Pack => Traits { is_data: true, is_bulk: true, rank: Rank::Contents, ..sealed },
+            Self::Segment => Traits { rank: Rank::Index, ..sealed },
+            Self::Snapshot => Traits { is_data: true, rank: Rank::Commit, side: Some(Side::Spare), ..plain },
             Self::Session => Traits { is_temporary: true, is_contested: false, ..unlocked },
             Self::Epoch => Traits { locking: Locking::IfAllowed, ..vital },
             Self::Decision => Traits { is_contested: false, locking: Locking::IfAllowed, ..vital },
-            Self::HostNote => Traits { locking: Locking::IfAllowed, ..plain },
-            Self::Evidence | Self::Runbook => Traits { is_contested: true, ..plain },
-            Self::Log => Traits { is_data: true, is_bulk: true, ..plain },
+            Self::HostNote => Traits { locking: Locking::IfAllowed, ..sealed },
+            Self::Evidence | Self::Runbook => Traits { is_contested: true, ..sealed },
+            Self::Log => Traits { is_data: true, is_bulk: true, ..sealed },
             Self::Probe => Traits { is_temporary: true, frees_room: true, ..unlocked },
             Self::Barrier => Traits { rank: Rank::Commit, ..unlocked },
             Self::EarlyClaim => Traits { is_temporary: true, ..unlocked },
-            Self::Aside | Self::Parity | Self::Foreign => unlocked,
+            // Its object is locked, and `repair` makes it again from that.
+            Self::Parity => Traits { is_contested: false, is_bulk: true, rank: Rank::Side, ..unlocked },
+            Self::Aside | Self::Foreign => unlocked,
         }
     }
 

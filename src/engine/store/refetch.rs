@@ -7,6 +7,7 @@ use std::io;
 
 use bytes::Bytes;
 
+use crate::base::error_kind::ErrorKind;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
@@ -60,7 +61,8 @@ pub enum Unread<E> {
     Damaged(E),
 }
 
-/// Fetches and decodes `key`. If verification fails, refetches, then tries every replica's copy.
+/// Fetches and decodes `key`. If verification fails, refetches, then tries every replica's copy, and then
+/// mends the object from its side file.
 pub fn get_verified<T, E>(
     client: &Client,
     key: &Key,
@@ -82,7 +84,20 @@ pub fn get_verified<T, E>(
     {
         return decode(&good.body).map_err(Unread::Damaged);
     }
-    read
+    let is_damaged = match &read {
+        Ok(_) => false,
+        Err(Unread::Store(StoreError::NotFound { .. })) => client.watch().is_lost(key),
+        Err(Unread::Store(error)) => error.kind() == ErrorKind::Damage,
+        Err(Unread::Damaged(_)) => true,
+    };
+    match is_damaged.then(|| client.get_mended(key, max_bytes, |body| decode(body).ok())) {
+        Some(Ok(Some(mended))) => {
+            client.watch().note_mended(key);
+            Ok(mended)
+        }
+        Some(Err(error)) if !error.is_of_one_object() => Err(Unread::Store(error)),
+        _ => read,
+    }
 }
 
 /// Reads the whole object until two consecutive reads agree, for callers that cannot verify it.

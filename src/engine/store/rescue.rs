@@ -72,7 +72,7 @@ impl Client {
                 // Two different bodies are valid, and nothing says which of them the damaged copy had.
                 Some(Ok(body)) if is_good(&body) => seen.is_contested = true,
                 Some(Ok(_)) => seen.damaged.push(at),
-                Some(Err(error)) if is_answer(&error) => seen.lacking.push(at),
+                Some(Err(error)) if is_answer(&error) || error.is_unreadable() => seen.lacking.push(at),
                 Some(Err(_)) => seen.unseen.push(at),
                 None => {
                     self.store().replicas()?.set().members()[at].was_late();

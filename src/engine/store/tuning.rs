@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use crate::store::counters::Counters;
 use crate::store::s3::options::S3Options;
+use crate::store::side::share::Share;
+use crate::store::side::watch::Observer;
 use crate::store::ssh::SshTuning;
 
 #[derive(Clone, Debug)]
@@ -35,6 +37,9 @@ pub struct Tuning {
     pub uses_proxy: bool,
     pub ssh: SshTuning,
     pub counters: Arc<Counters>,
+    /// How much parity new objects get; by default, that depends on the store.
+    pub parity: Option<Share>,
+    pub observer: Option<Observer>,
 }
 
 impl Default for Tuning {
@@ -54,6 +59,8 @@ impl Default for Tuning {
             uses_proxy: false,
             ssh: SshTuning::default(),
             counters: Arc::default(),
+            parity: None,
+            observer: None,
         }
     }
 }

@@ -63,6 +63,7 @@ const PANELS: &[(&str, &str, &str, &str, &str)] = &[
     ),
     ("Size of repositories", "timeseries", "bytes", "lifeboat_repository_stored_bytes", "{{repository}}"),
     ("Damaged objects", "stat", "short", "lifeboat_check_damaged_objects", "{{repository}}"),
+    ("Mended objects", "stat", "short", "lifeboat_repository_mended_objects", "{{repository}}"),
     (
         "Recovery time in drills",
         "timeseries",

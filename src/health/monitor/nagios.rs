@@ -115,7 +115,10 @@ fn figures(health: &Health, limits: Limits) -> String {
         let size = job.figures.source_bytes.map(|bytes| format!("'{name} size'={bytes}B;;;0"));
         age.into_iter().chain(size)
     });
-    data.chain([format!("problems={};;;0", health.problems.len())]).collect::<Vec<_>>().join(" ")
+    let mended: u64 = health.repositories.iter().map(|one| one.mended_objects).sum();
+    data.chain([format!("mended={mended};;;0"), format!("problems={};;;0", health.problems.len())])
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 /// A name for performance data, which has no way to escape its separators.

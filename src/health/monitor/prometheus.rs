@@ -96,6 +96,9 @@ const REPOSITORY: &[Metric<RepositoryHealth>] = &[
         |one| seconds(one.all_read_since),
     ),
     ("check_damaged_objects", "Damage that the last check found.", |one| number(one.damaged_objects)),
+    ("repository_mended_objects", "Objects that need mending, or have within 30 days.", |one| {
+        Some(one.mended_objects as f64)
+    }),
     ("lock_earliest_expiry_timestamp_seconds", "When the first lock of a protected object ends.", |one| {
         one.lock_expiry.map(|expiry| expiry as f64)
     }),

@@ -52,6 +52,18 @@ zabbix_export:
                 - $.problems
           master_item:
             key: lifeboat.status
+        - uuid: 8c1b6f0e7a3d4e52b9f4a06d2c7e5b31
+          name: 'Lifeboat: mended objects'
+          type: DEPENDENT
+          key: lifeboat.mended_objects
+          delay: '0'
+          preprocessing:
+            - type: JSONPATH
+              parameters:
+                - '$.repositories[*].mended_objects.sum()'
+              error_handler: DISCARD_VALUE
+          master_item:
+            key: lifeboat.status
       discovery_rules:
         # Every problem of `lifeboat status` belongs to one host, so these two triggers show all of them.
         - uuid: 1f0dc1aae3b9418d8d3e824c1b7c721f

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use crate::point_in_time::cluster::{Cluster, ids, text};
-use crate::program::finish;
+use crate::program::{NoSideFiles, finish};
 
 /// Runs the server's own command, whose key cannot read the log, on the file `name`.
 fn push(pg: &Cluster, name: &str) -> Option<i32> {
@@ -22,6 +22,7 @@ fn damage(pg: &Cluster, name: &str) {
 
 #[test]
 fn a_damaged_segment_is_a_gap_for_all_until_it_is_pushed_or_passed() {
+    let _bare = NoSideFiles::begin();
     let Some(mut pg) = Cluster::new(None, "14d").filter(|_| crate::skip::can_confine()) else { return };
     pg.ends(0, &["backup", "db"]);
     let (mut all, _) = (pg.write(4), pg.archive());
@@ -156,6 +157,7 @@ fn a_server_that_was_rolled_back_is_not_mixed_with_its_lost_future() {
 
 #[test]
 fn a_drill_reads_all_of_the_log_and_a_start_without_logging_is_a_gap() {
+    let _bare = NoSideFiles::begin();
     let Some(mut pg) = Cluster::new(None, "14d") else { return };
     pg.ends(0, &["backup", "db"]);
     pg.write(3);

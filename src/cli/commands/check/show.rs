@@ -19,6 +19,7 @@ pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> C
     let (mut text, next) = (String::new(), report.remedy());
     for finding in &report.findings {
         let severity = match finding.severity {
+            Severity::Damage if finding.is_mendable => style.yellow("mendable"),
             Severity::Damage => style.red("damage"),
             Severity::Warning => style.yellow("warning"),
             Severity::Accepted if context.output.verbose == 0 => continue,
@@ -52,6 +53,10 @@ pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> C
         }
     }
     let counts = &report.counts;
+    if counts.unprotected_objects > 0 && !context.output.quiet {
+        let count = format::counted(counts.unprotected_objects, "object lacks", "objects lack");
+        let _ = writeln!(text, "{count} parity or a spare; `lifeboat repair` adds them");
+    }
     let looked = format!(
         "{}, {}, {}, {}; {}; {} read ({})",
         format::counted(counts.snapshots, "snapshot", "snapshots"),
@@ -64,8 +69,7 @@ pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> C
     );
     let looked = format!("{looked}\n{}", covered(report));
     if report.failure() == Some(ErrorKind::Damage) {
-        let (lost, found) = (report.losses(), format::counted(report.damage_count, "finding", "findings"));
-        let _ = writeln!(text, "{}: {found} of damage; {lost}\n{looked}", style.red("DAMAGED"));
+        let _ = writeln!(text, "{}: {}\n{looked}", style.red("DAMAGED"), extent(report));
     } else if report.lacks_key {
         let _ = writeln!(text, "{}", of_names(report));
     } else if report.withheld.is_some() {
@@ -74,6 +78,7 @@ pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> C
         let away =
             if away.is_empty() { String::new() } else { format!("; not compared: {}", away.join(", ")) };
         let verdict = match report.findings.iter().filter(|one| one.severity == Severity::Accepted).count() {
+            0 if report.findings.iter().any(|one| one.code == "mended") => "no damage is left".to_owned(),
             0 => "no damage found".to_owned(),
             count => {
                 let count =
@@ -84,6 +89,20 @@ pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> C
         let _ = writeln!(text, "{verdict}{}\n{looked}", escape::text(&away));
     }
     context.output.text(&(text + &next_step(context, &next)))
+}
+
+/// How much damage there is, how much of it can be mended, and what is lost.
+fn extent(report: &CheckReport) -> String {
+    let mendable = match report.mendable_count {
+        0 => String::new(),
+        count if count == report.damage_count => ", which can be mended".into(),
+        count => format!(", of which {} can be mended", format::count(count)),
+    };
+    format!(
+        "{} of damage{mendable}; {}",
+        format::counted(report.damage_count, "finding", "findings"),
+        report.losses()
+    )
 }
 
 /// The line that names `remedy` as the next step; empty if there is none.
@@ -99,8 +118,7 @@ pub fn alarm(report: &CheckReport, remedy: &Remedy, repository: &str) -> String 
     if report.failure() != Some(ErrorKind::Damage) {
         return String::new();
     }
-    let found = format::counted(report.damage_count, "finding", "findings");
-    let mut text = format!("{found} of damage; {}.\n", report.losses());
+    let mut text = format!("{}.\n", extent(report));
     let damage = || report.findings.iter().filter(|finding| finding.severity == Severity::Damage);
     for finding in damage().take(ALARM_FINDINGS) {
         let _ = writeln!(text, "- {}: {}", finding.object, finding.what);

@@ -1,5 +1,6 @@
 //! Human-readable output of `lifeboat repair`: its plan, and what it has done.
 
+use crate::cli::commands::check::mending;
 use crate::cli::commands::repair::copies::Copies;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
@@ -60,6 +61,7 @@ pub fn done(context: &Context, report: &RepairReport, copies: &Copies, is_dry_ru
     }
     lines.extend(report.objects_mended.iter().map(|name| format!("{name} written again")));
     lines.extend(report.leftovers_deleted.iter().map(|name| format!("what was left of {name} removed")));
+    lines.extend(mending::added(report.sides_added));
     if report.chunks_rescued > 0 {
         let chunks = format::counted(report.chunks_rescued, "intact chunk", "intact chunks");
         lines.push(format!("{chunks} copied out of damaged packs"));

@@ -121,7 +121,7 @@ fn upkeep(
     if let Some(every) = least(|wanted| wanted.check_every).into_iter().chain(read.map(|all| all / 2)).min() {
         // Re-read packs after half the allowed time, so that none becomes overdue before the next check.
         let age = read.map(|all| words(&format!("--max-age {}", spell(all / 2)))).unwrap_or_default();
-        found.push(("check", [words("check"), age].concat(), within(every, 5, 10)));
+        found.push(("check", [words("check --mend"), age].concat(), within(every, 5, 10)));
     }
     if repository.s3.fold(&repository.url).contains("lock=") {
         found.push(("lock", words("lock extend"), "daily 06:30".into()));

@@ -251,7 +251,10 @@ impl Answers {
         text.push_str(&self.databases);
         let hours = Calendar::parse(&self.schedule).map(|calendar| calendar.overdue_hours());
         let rpo = hours.map(|hours| format!("rpo = \"{hours}h\"\n")).unwrap_or_default();
-        let checks = line(Role::Maintainer, "check_every = \"7d\"\n");
+        // Only reading finds a bad sector while parity can still mend it. A bucket charges for that.
+        let reading = if self.url.starts_with("s3://") { "" } else { "verified_within = \"90d\"\n" };
+        let checks =
+            line(Role::Maintainer, "check_every = \"7d\"\n").to_owned() + line(Role::Restorer, reading);
         let _ =
             write!(text, "\n[objectives]\n{rpo}{checks}{}", line(Role::Restorer, "drill_every = \"90d\"\n"));
         if !channel.is_empty() {

@@ -124,6 +124,8 @@ fn read_files(
         (!is_over).then(|| object::read(repository, stored).map(drop))
     });
     context.check()?;
+    let read = due.iter().zip(&results).filter(|(_, result)| result.is_some());
+    findings.to_compare.extend(read.map(|(stored, _)| stored.key.clone()));
     let is_sound = results.iter().all(|result| matches!(result, Some(Ok(()))));
     for error in results.into_iter().flatten().filter_map(Result::err) {
         unsound.extend(unread(error, findings)?);

@@ -16,6 +16,7 @@ pub mod report;
 mod rows;
 pub mod segments;
 pub mod selection;
+mod sides;
 mod spares;
 mod thin;
 pub mod trees;
@@ -34,6 +35,7 @@ use crate::maintain::check::report::{CheckReport, Findings, Readings};
 use crate::repo::read::IndexedRepository;
 use crate::repo::read::damage::KnownDamage;
 use crate::repo::read::verified::VerifiedPacks;
+use crate::repo::read::wear::Wear;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub enum ReadData {
@@ -57,7 +59,7 @@ pub enum ReadData {
     },
 }
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct CheckOptions {
     pub read_data: ReadData,
     /// Read only packs that have not been read completely for this long.
@@ -72,6 +74,8 @@ pub struct CheckOptions {
     pub opens_packs: bool,
     /// Replace no bad copies of packs beforehand.
     pub is_dry_run: bool,
+    /// What readers on this machine have had to mend. These objects are looked at in any case.
+    pub wear: Wear,
 }
 
 #[derive(Clone, Copy)]
@@ -131,11 +135,11 @@ fn check_once(
     let mut findings = Findings::default();
     let mut damage = Damage::default();
     context.monitor.event(Event::Stage("checking objects"));
-    let listing = objects::check_objects(context, &mut findings)?;
+    let mut listing = objects::check_objects(context, &mut findings)?;
     context.monitor.event(Event::Stage("checking the index"));
     context.repository.index().verify().map_err(|error| CheckError::Read(error.into()))?;
     let published = segments::check_segments(context, &listing, &mut findings)?;
-    objects::check_packs(context, &listing, &mut findings, &mut damage);
+    objects::check_packs(context, &mut listing, &mut findings, &mut damage)?;
     let mut verified = known_readings(context, &mut findings);
     verified.retain(|pack| listing.packs.contains_key(pack));
     let snapshots = match context.repository.identities(ChunkKind::Meta) {
@@ -169,8 +173,9 @@ fn check_once(
     let coverage = selection::measure(context, options, &listing, &verified);
     let (known, readings) = (context.repository.damage(), Readings { coverage, verified, fresh });
     if options.is_shard {
+        let mended = sides::check_sides(context, options, &listing, &mut findings)?;
         return Ok(Some(
-            findings.finish(KnownDamage { log, ..damage.known(known, &listing.packs) }, readings),
+            findings.finish(KnownDamage { log, mended, ..damage.known(known, &listing.packs) }, readings),
         ));
     }
     packs::recall(context, &listing, &mut findings, &mut damage);
@@ -193,6 +198,7 @@ fn check_once(
         may_reindex,
         &mut findings,
     )?;
+    let mended = sides::check_sides(context, options, &listing, &mut findings)?;
     if let Some(used) = &used {
         findings.settle(known, used, lacks_index);
     }
@@ -200,7 +206,7 @@ fn check_once(
     if let (Some(replicas), Some(away)) = (client.store().replicas(), client.away().first()) {
         findings.await_replica(away, replicas.set().is_incomplete());
     }
-    let mut known = KnownDamage { log, ..damage.known(known, &listing.packs) };
+    let mut known = KnownDamage { log, mended, ..damage.known(known, &listing.packs) };
     snapshots.iter().for_each(|checked| findings.update(&mut known, checked));
     Ok(Some(findings.finish(known, readings)))
 }

@@ -1,10 +1,10 @@
 //! Checks the objects in the store: whether all exist, have the right size, and belong there.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use bytes::Bytes;
 
-use crate::base::error_kind::chain;
+use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::{PackName, SegmentName, SnapshotId};
 use crate::base::limits;
 use crate::index::rows::PackRow;
@@ -14,6 +14,7 @@ use crate::maintain::check::places::Damage;
 use crate::maintain::check::reindex::reindex;
 use crate::maintain::check::report::{Findings, NO_LOSS};
 use crate::maintain::check::{Context, spares};
+use crate::maintain::sides::{Sizes, inventory};
 use crate::pack::reader::{pack_key, pack_name};
 use crate::repo::hosts::notes;
 use crate::repo::keys::slots::companions::is_companion;
@@ -42,6 +43,7 @@ pub struct Listing {
     /// Size of each pack.
     pub packs: HashMap<PackName, u64>,
     pub segments: Vec<(SegmentName, u64)>,
+    pub sides: BTreeMap<Key, Sizes>,
     /// The state of garbage collection.
     pub standing: Standing,
     /// True if that state is lost, so that nobody can tell which snapshots count.
@@ -54,6 +56,7 @@ pub fn check_objects(context: &Context<'_>, findings: &mut Findings) -> Result<L
     let mut listing = Listing::default();
     let mut unknown = 0;
     let listed = client.list("")?;
+    listing.sides = inventory(&listed);
     for meta in &listed {
         context.check()?;
         let key = meta.key.as_str();
@@ -151,7 +154,7 @@ fn check_session(
         Ok(body) => body,
         // The session has ended since the listing.
         Err(StoreError::NotFound { .. }) => return Ok(()),
-        Err(error @ (StoreError::TooLarge { .. } | StoreError::ShortRead { .. })) => {
+        Err(error) if error.kind() == ErrorKind::Damage => {
             findings.useless("session-damaged", key, error.to_string());
             return Ok(());
         }
@@ -213,14 +216,20 @@ fn check_epoch(context: &Context<'_>, listing: &mut Listing, findings: &mut Find
     }
 }
 
-/// Compares the packs in the index with those in the store.
-pub fn check_packs(context: &Context<'_>, listing: &Listing, findings: &mut Findings, damage: &mut Damage) {
+/// Compares the packs in the index with those in the store. A pack that its side file gives back counts as
+/// stored from here on.
+pub fn check_packs(
+    context: &Context<'_>,
+    listing: &mut Listing,
+    findings: &mut Findings,
+    damage: &mut Damage,
+) -> Result<(), CheckError> {
     let index = context.repository.index();
     let undescribed = index.undescribed();
     let Standing { epoch, excluded } = &listing.standing;
     // Garbage collection removes packs from the segments, but this machine's cache may still have them.
     let is_collected = |name| excluded.contains(name) || (epoch.settled > 0 && undescribed.contains(name));
-    let packs = index.packs();
+    let (packs, mut mended) = (index.packs(), HashMap::new());
     // A segment that describes a pack wrongly does no harm if another one is right.
     let fits = |pack: &PackRow| listing.packs.get(&pack.name) == Some(&pack.sealed_len);
     for same in packs.chunk_by(|one, next| one.name == next.name).filter(|same| !same.iter().any(fits)) {
@@ -230,9 +239,21 @@ pub fn check_packs(context: &Context<'_>, listing: &Listing, findings: &mut Find
             None if is_collected(&pack.name) => continue,
             None => ("pack-missing", "it is not in the store".to_owned()),
         };
+        let key = Key::new(pack_key(&pack.name))?;
+        context.check()?;
+        if listing.sides.get(&key).is_some_and(|sizes| sizes.side.is_some())
+            && context.repository.can_mend(pack)
+        {
+            context.repository.repository().client().watch().note_lost(&key);
+            mended.insert(pack.name, pack.sealed_len);
+            continue;
+        }
         let id = findings.damage(code, pack_key(&pack.name), what, Remedy::Repair);
         damage.pack(pack.name, id);
     }
+    index.readmit(&mended.keys().copied().collect());
+    listing.packs.extend(mended);
+    Ok(())
 }
 
 /// What is wrong with a pack that is listed with this `size`. What is no regular file is listed as empty.

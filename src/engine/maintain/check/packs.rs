@@ -37,6 +37,7 @@ use crate::store::archive::Warmth;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::refetch::with_refetch;
+use crate::store::side::file::SideFile;
 use crate::sys::parallel;
 use crate::text::format;
 
@@ -54,6 +55,8 @@ enum Fault {
     Chunk(ChunkId),
     /// The index disagrees with the pack.
     Index(Difference),
+    /// Its side file does not match what was read. `sides` finds out why.
+    Side,
 }
 
 struct Read {
@@ -151,7 +154,7 @@ pub fn read_packs(
             let pack = &chosen[at];
             let result = context.check().and_then(|()| {
                 let _held = budget.take(pack.sealed_len.saturating_mul(2));
-                read_pack(context, pack, &sums)
+                read_pack(context, pack, listing, &sums)
             });
             let sound_directory = result.as_ref().ok().and_then(Read::sound_directory);
             if let Some(directory) = sound_directory {
@@ -210,7 +213,7 @@ impl Read {
 
     /// True if every chunk of the pack is intact, even if the index disagrees.
     fn is_sound(&self) -> bool {
-        self.faults.iter().all(|fault| matches!(fault, Fault::Index(_)))
+        self.faults.iter().all(|fault| matches!(fault, Fault::Index(_) | Fault::Side))
     }
 }
 
@@ -263,7 +266,7 @@ fn take(context: &Context<'_>, read: Read, findings: &mut Findings, damage: &mut
     if !read.faults.iter().any(|fault| matches!(fault, Fault::Cold)) {
         damage.was_read(read.pack);
     }
-    if read.faults.iter().any(|fault| !matches!(fault, Fault::Cold | Fault::Index(_))) {
+    if read.faults.iter().any(|fault| !matches!(fault, Fault::Cold | Fault::Index(_) | Fault::Side)) {
         damage.note_flawed(read.pack);
     }
     let of_block = |fault: &Fault| match fault {
@@ -273,6 +276,7 @@ fn take(context: &Context<'_>, read: Read, findings: &mut Findings, damage: &mut
     let blocks: BTreeSet<String> = read.faults.iter().filter_map(of_block).collect();
     for fault in read.faults {
         match fault {
+            Fault::Side => findings.to_compare.extend(Key::new(&key)),
             Fault::Cold => findings.unchecked(format!("{key}: it was moved to cold storage")),
             Fault::Whole(code, what) => {
                 let id = findings.damage(code, key.clone(), what, Remedy::Repair);
@@ -324,28 +328,32 @@ enum Unread {
     Damaged(CryptoError),
 }
 
-fn read_pack(context: &Context<'_>, pack: &PackRow, sums: &Sums) -> Result<Read, CheckError> {
+fn read_pack(
+    context: &Context<'_>,
+    pack: &PackRow,
+    listing: &Listing,
+    sums: &Sums,
+) -> Result<Read, CheckError> {
     let mut read = Read::of(pack);
     let key = pack_key(&pack.name);
     context.monitor.event(Event::Current(&key));
-    let client = context.repository.repository().client();
     let whole = |code, what: String| Fault::Whole(code, what);
     let identities = match context.repository.identities(pack.kind) {
         Ok(identities) => identities,
         Err(error) => return Err(CheckError::Read(error.into())),
     };
     let object_key = Key::new(key)?;
-    let opened = with_refetch(
-        |error| matches!(error, Unread::Damaged(_)),
-        || {
-            let read = client.get_bounded(&object_key, limits::PACK_MAX_BYTES);
-            let object = read.map_err(Unread::Store)?;
-            sealed::open_owned(identities, object.into()).map_err(Unread::Damaged)
-        },
-    );
+    let has_side = listing.sides.get(&object_key).is_some_and(|sizes| sizes.side.is_some());
+    let opened = open_pack(context, pack, (&object_key, identities), has_side, &mut read);
     let plain = match opened {
+        Err(Unread::Store(error)) if error.is_unreadable() => {
+            read.faults
+                .push(whole("pack-damaged", format!("the disk cannot read all of it: {}", chain(&error))));
+            read_pieces(context, pack, &mut read);
+            return Ok(read);
+        }
         Ok(plain) => plain,
-        Err(Unread::Store(error)) if error.kind() == ErrorKind::Damage || is_damage(&error) => {
+        Err(Unread::Store(error)) if error.kind() == ErrorKind::Damage => {
             read.has_vanished = matches!(error, StoreError::NotFound { .. });
             read.faults.push(whole("pack-missing", error.to_string()));
             return Ok(read);
@@ -357,15 +365,12 @@ fn read_pack(context: &Context<'_>, pack: &PackRow, sums: &Sums) -> Result<Read,
             return Ok(read);
         }
         Err(Unread::Store(error)) => return Err(error.into()),
-        Err(Unread::Damaged(error)) => match whole_from_copies(context, pack, &object_key, identities) {
-            Some(plain) => plain,
-            None => {
-                read.faults.push(whole("pack-damaged", format!("it does not decrypt: {}", chain(&error))));
-                // Blocks before and after the damaged part may still be intact.
-                read_pieces(context, pack, &mut read);
-                return Ok(read);
-            }
-        },
+        Err(Unread::Damaged(error)) => {
+            read.faults.push(whole("pack-damaged", format!("it does not decrypt: {}", chain(&error))));
+            // Blocks before and after the damaged part may still be intact.
+            read_pieces(context, pack, &mut read);
+            return Ok(read);
+        }
     };
     match directory_of(&plain) {
         Ok(directory) if directory.kind != pack.kind => {
@@ -383,6 +388,41 @@ fn read_pack(context: &Context<'_>, pack: &PackRow, sums: &Sums) -> Result<Read,
     Ok(read)
 }
 
+/// The plaintext of a pack: as it is stored, from another replica, or as its side file gives it back.
+fn open_pack(
+    context: &Context<'_>,
+    pack: &PackRow,
+    (key, identities): (&Key, &[Identity]),
+    has_side: bool,
+    read: &mut Read,
+) -> Result<Vec<u8>, Unread> {
+    let client = context.repository.repository().client();
+    let open = |object: Bytes| sealed::open_owned(identities, object.into()).map_err(Unread::Damaged);
+    let mended = || open(context.repository.fetch_mended(pack)?).ok();
+    let fits = |object: &Bytes| {
+        let side = client.get_side(key, pack.sealed_len).ok().flatten();
+        side.as_ref().and_then(SideFile::parse).is_some_and(|side| side.is_of(object))
+    };
+    let opened = with_refetch(
+        |error| matches!(error, Unread::Damaged(_)),
+        || {
+            let object = client.get_bounded(key, limits::PACK_MAX_BYTES).map_err(Unread::Store)?;
+            read.faults.extend((has_side && read.faults.is_empty() && !fits(&object)).then_some(Fault::Side));
+            open(object)
+        },
+    );
+    match opened {
+        Err(Unread::Store(error))
+            if error.kind() != ErrorKind::Damage || error.is_not_found() && !client.watch().is_lost(key) =>
+        {
+            Err(Unread::Store(error))
+        }
+        Err(error @ Unread::Store(_)) => mended().ok_or(error),
+        Err(error) => whole_from_copies(context, pack, key, identities).or_else(mended).ok_or(error),
+        Ok(plain) => Ok(plain),
+    }
+}
+
 /// Heals a damaged pack from an intact replica. Returns the plaintext only if every bad copy was replaced,
 /// since otherwise damage remains. The replacement has already been reported.
 fn whole_from_copies(
@@ -398,11 +438,6 @@ fn whole_from_copies(
     let client = context.repository.repository().client();
     let rescued = client.heal(key, pack.sealed_len, &|body| whole(body).is_some())?;
     whole(&rescued.body).filter(|_| rescued.is_everywhere)
-}
-
-/// True if the object itself is at fault, and not the connection.
-fn is_damage(error: &StoreError) -> bool {
-    matches!(error, StoreError::NotFound { .. } | StoreError::ShortRead { .. } | StoreError::TooLarge { .. })
 }
 
 /// Reads the directory in a pack's plaintext.

@@ -12,8 +12,8 @@ use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::FindingId;
 use crate::repo::objects::copies::has_copies;
-use crate::repo::read::IndexedRepository;
 use crate::repo::read::damage::{BadPack, KnownDamage};
+use crate::repo::read::{IndexedRepository, pack_row};
 
 /// Damaged locations, with the finding for each.
 #[derive(Debug, Default)]
@@ -151,6 +151,7 @@ impl Damage {
 fn may_yield(repository: &IndexedRepository, place: &Location) -> bool {
     has_copies(repository.repository().client())
         || repository.pack_reader(&place.pack, place.kind, place.pack_len).is_ok()
+        || repository.opens_patched(&pack_row(place))
 }
 
 impl LostChunks {

@@ -1,5 +1,7 @@
 //! The findings of a check, and the consequences of each.
 
+mod mendable;
+
 use std::collections::{BTreeSet, HashSet};
 
 use serde::Serialize;
@@ -12,6 +14,7 @@ use crate::repo::read::damage::KnownDamage;
 use crate::repo::read::verified::VerifiedPacks;
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::Snapshot;
+use crate::store::key::Key;
 use crate::text::format;
 
 pub const CHECK_SCHEMA: &str = "lifeboat.check/1";
@@ -61,6 +64,8 @@ pub struct Finding {
     /// The remedy in words, or what else is worth knowing if there is none.
     pub advice: String,
     pub remedy: Remedy,
+    /// True if parity or a spare gives the object back whole.
+    pub is_mendable: bool,
     /// True if the object is damaged and nothing needs it, so that `repair` sets it aside.
     #[serde(skip)]
     pub is_useless: bool,
@@ -129,6 +134,8 @@ pub struct CheckCounts {
     pub packs_read: u64,
     pub pack_bytes_read: u64,
     pub chunks_read: u64,
+    /// Objects without the parity or spare that they should have.
+    pub unprotected_objects: u64,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -138,6 +145,8 @@ pub struct CheckReport {
     pub findings: Vec<Finding>,
     /// Number of damage findings, including unlisted ones.
     pub damage_count: u64,
+    /// Of these, the ones that parity or a spare can mend.
+    pub mendable_count: u64,
     pub warning_count: u64,
     /// Remarks that may be of interest, although nothing is wrong.
     pub remarks: Vec<String>,
@@ -206,7 +215,10 @@ impl CheckReport {
     pub fn mark_accepted(&mut self) {
         for finding in self.findings.iter_mut().filter(|finding| finding.is_accepted(&self.known)) {
             match finding.severity {
-                Severity::Damage => self.damage_count -= 1,
+                Severity::Damage => {
+                    self.damage_count -= 1;
+                    self.mendable_count -= u64::from(finding.is_mendable);
+                }
                 Severity::Warning => self.warning_count -= 1,
                 Severity::Accepted => {}
             }
@@ -284,6 +296,8 @@ pub struct Findings {
     affected: BTreeSet<SnapshotId>,
     /// Findings about places that hold the only readable copy of a needed chunk.
     salvaged: HashSet<FindingId>,
+    /// Packs and files of a log that are still to be compared with their side files.
+    pub to_compare: HashSet<Key>,
     /// Whether the key's role cannot read snapshots.
     pub lacks_key: bool,
     /// See [`CheckReport::withheld`].
@@ -347,6 +361,7 @@ impl Findings {
             consequence,
             advice,
             remedy,
+            is_mendable: false,
             is_useless: false,
             parts,
             witnesses,
@@ -514,6 +529,7 @@ impl Findings {
     pub fn finish(self, known: KnownDamage, readings: Readings) -> CheckReport {
         CheckReport {
             schema: CHECK_SCHEMA,
+            mendable_count: self.mendable_objects().count() as u64,
             findings: self.list,
             damage_count: self.damage_count,
             warning_count: self.warning_count,

@@ -3,7 +3,9 @@
 
 use std::collections::{HashMap, HashSet};
 
-use crate::base::error_kind::chain;
+use bytes::Bytes;
+
+use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::{ObjectHash, PackName, SegmentName, SnapshotId};
 use crate::base::limits;
 use crate::base::monitor::Event;
@@ -17,7 +19,7 @@ use crate::repo::keys::publisher::verify_segment;
 use crate::repo::remedy::Remedy;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
-use crate::store::refetch::{Unread, with_refetch};
+use crate::store::refetch::{Unread, get_verified};
 
 #[derive(Clone, Debug)]
 pub struct Link {
@@ -94,20 +96,17 @@ fn read_segment(
         findings.explain(id, "packs that only this segment describes must be searched one by one");
     };
     let object_key = Key::new(key)?;
-    let read = || {
-        let read = repository.client().get_bounded(&object_key, limits::SEGMENT_MAX_BYTES);
-        let object = read.map_err(Unread::Store)?;
-        let hash = ObjectHash(*blake3::hash(&object).as_bytes());
-        let segment = decode_segment(repository.keyring().index_identities(), &object)
-            .map_err(|error| Unread::Damaged(chain(&error)))?;
-        verify_segment(repository.keyring(), &segment).map_err(Unread::Damaged)?;
-        Ok((segment, hash))
+    let decode = |object: &Bytes| {
+        let segment =
+            decode_segment(repository.keyring().index_identities(), object).map_err(|error| chain(&error))?;
+        verify_segment(repository.keyring(), &segment)?;
+        Ok((segment, ObjectHash(*blake3::hash(object).as_bytes())))
     };
-    match with_refetch(|error| matches!(error, Unread::Damaged(_)), read) {
+    match get_verified(repository.client(), &object_key, limits::SEGMENT_MAX_BYTES, decode) {
         Ok(read) => return Ok(Some(read)),
         // Garbage collection has merged and removed the segment since the listing.
         Err(Unread::Store(StoreError::NotFound { .. })) => {}
-        Err(Unread::Store(error @ (StoreError::TooLarge { .. } | StoreError::ShortRead { .. }))) => {
+        Err(Unread::Store(error)) if error.kind() == ErrorKind::Damage => {
             damaged(error.to_string());
         }
         Err(Unread::Store(error)) => return Err(error.into()),

@@ -28,13 +28,13 @@ pub fn check_spares(
             State::Mendable(Pair::Alone(_)) => alone += 1,
             State::Mendable(Pair::SpareDamaged(_)) => {
                 let what = "this spare copy is damaged; the object itself is intact";
-                findings.damage(code, spare_key(&key)?.as_str(), what, Remedy::Repair);
+                findings.mendable(code, spare_key(&key)?.as_str(), what);
             }
             State::Mendable(Pair::Missing(_)) => {
-                findings.damage(code, name, "it is missing; its spare copy is used", Remedy::Repair);
+                findings.mendable(code, name, "it is missing; its spare copy is used");
             }
             State::Mendable(_) => {
-                findings.damage(code, name, "it is damaged; its spare copy is used", Remedy::Repair);
+                findings.mendable(code, name, "it is damaged; its spare copy is used");
             }
             State::SlotGone(slot) => {
                 let what = "this key slot was deleted or lost, and opens nothing; its spare copy is left";

@@ -10,7 +10,7 @@ use crate::repo::census::clearance::{Clearance, Refusal, Revoked};
 use crate::repo::census::kept::Kept;
 use crate::repo::census::{Census, Standing, take};
 use crate::repo::open::Repository;
-use crate::repo::snapshot::Listed;
+use crate::repo::snapshot::{Listed, parse_key};
 
 /// The snapshots at one moment, all accounted for.
 pub(super) struct Live {
@@ -36,6 +36,13 @@ impl Live {
             Ok(clearance) => clearance,
             Err(refusal) => return Err(refused(refusal, census)),
         };
+        // A store that has lost one record may have lost another with its spare, and left no trace of it.
+        let (watch, is_shown) =
+            (repository.client().watch(), |id| census.snapshots(Standing::There).any(|one| one.id == id));
+        let mut spared = watch.mended().into_iter().filter(|key| watch.is_lost(key));
+        if let Some(key) = spared.find(|key| parse_key(key.as_str()).is_some_and(|(_, id)| is_shown(id))) {
+            return Err(CollectError::OnlySpare { key: key.to_string() });
+        }
         Ok(Self { kept: Kept::of(&census, now), census, clearance })
     }
 

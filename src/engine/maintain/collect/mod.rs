@@ -10,6 +10,7 @@ pub mod error;
 mod live;
 pub mod log;
 pub mod mark;
+mod orphans;
 pub mod repack;
 pub mod replicas;
 pub mod report;
@@ -284,9 +285,14 @@ impl<'a> Run<'a> {
         live.kept.after_forgetting(forgotten);
         let doomed = self.packs(newest.epoch.doomed)?;
         let (survey, marked) = self.mark(&live, &HashSet::new(), &doomed, None)?;
-        self.report.foresee(&survey.stored, &marked, live.hidden())?;
+        let sides = self.context.repository.pack_sides();
+        self.report.foresee(&survey.stored, &sides, &marked, live.hidden())?;
         for name in self.wasteful(&survey, &marked)? {
-            self.report.foresee_repack(survey.stored[&name], marked.needed[&name]);
+            self.report.foresee_repack(
+                survey.stored[&name],
+                marked.needed[&name],
+                *sides.get(&name).unwrap_or(&0),
+            );
         }
         self.report.ending = if step == Step::Condemn { Ending::Foreseen } else { Ending::ForeseenUnderWay };
         Ok(())
@@ -322,7 +328,9 @@ impl<'a> Run<'a> {
             // A repack that failed has not returned the names of its packs.
             let is_own = |name| self.report.lacked_room || self.fresh.contains(name);
             let new = survey.stored.iter().filter(|(name, _)| !before.contains_key(name) && is_own(*name));
-            self.report.bytes_written += new.map(|(_, size)| size).sum::<u64>();
+            let sides = repository.pack_sides();
+            self.report.bytes_written +=
+                new.map(|(name, size)| size + sides.get(name).unwrap_or(&0)).sum::<u64>();
         }
         self.report.damaged.extend(marked.keep_intact_copies(&survey, &self.fresh, interrupt)?);
         let emptied = wasteful.iter().filter(|name| !marked.needed.contains_key(name));
@@ -465,7 +473,14 @@ impl<'a> Run<'a> {
             || {
                 client.beside(
                     || sweep::dead_sessions(&context, &live.clearance, patience),
-                    || sweep::epochs(&context, &live.clearance, &newest.epoch),
+                    || {
+                        client
+                            .beside(
+                                || orphans::sweep(context.repository, &live.clearance),
+                                || sweep::epochs(&context, &live.clearance, &newest.epoch),
+                            )
+                            .1
+                    },
                 )
             },
         );

@@ -82,24 +82,25 @@ impl CollectReport {
     pub fn foresee(
         &mut self,
         stored: &HashMap<PackName, u64>,
+        sides: &HashMap<PackName, u64>,
         marked: &Marked,
         hidden: usize,
     ) -> Result<(), CollectError> {
         self.measure(stored, marked)?;
         self.snapshots_deleted = hidden as u64;
-        for (_, size) in stored.iter().filter(|(name, _)| !marked.needed.contains_key(*name)) {
+        for (name, size) in stored.iter().filter(|(name, _)| !marked.needed.contains_key(*name)) {
             self.packs_deleted += 1;
-            self.bytes_freed += size;
+            self.bytes_freed += size + sides.get(name).unwrap_or(&0);
         }
         Ok(())
     }
 
     /// Records that a run would rewrite a pack of `size` bytes, of which `used` are needed.
-    pub fn foresee_repack(&mut self, size: u64, used: u64) {
+    pub fn foresee_repack(&mut self, size: u64, used: u64, side_bytes: u64) {
         self.packs_repacked += 1;
         self.packs_deleted += 1;
-        self.bytes_freed += size;
-        self.bytes_written += used;
+        self.bytes_freed += size + side_bytes;
+        self.bytes_written += used + side_bytes.saturating_mul(used) / size.max(1);
         self.bytes_kept -= size.saturating_sub(used);
         self.bytes_unused -= size.saturating_sub(used);
     }

@@ -179,12 +179,13 @@ pub fn packs(
             |meta: &ObjectMeta| pack_name(meta.key.as_str()).is_some_and(|name| doomed.contains(&name));
         Ok(client.list(ObjectKind::Pack.prefix())?.into_iter().filter(is_doomed).collect())
     };
-    let there = stored()?;
+    let (sides, there) = client.beside(|| context.repository.pack_sides(), stored);
+    let (there, side_bytes) = (there?, |meta: &ObjectMeta| sides.get(&pack_name(meta.key.as_str())?));
     let mut swept = Swept::default();
     for batch in there.chunks(DELETE_BATCH_MAX).take_while(|_| !is_late() && !context.interrupt.is_set()) {
         clearance.delete(client, &batch.iter().map(|meta| meta.key.clone()).collect::<Vec<Key>>())?;
         swept.deleted += batch.len() as u64;
-        swept.bytes += batch.iter().map(|meta| meta.size).sum::<u64>();
+        swept.bytes += batch.iter().map(|meta| meta.size + side_bytes(meta).unwrap_or(&0)).sum::<u64>();
     }
     if let Some(first) = there.first() {
         let (left, marker) = client.beside(stored, || client.deleted_at(&first.key));

@@ -19,6 +19,7 @@ use crate::repo::open::Repository;
 use crate::repo::read::verified;
 use crate::repo::snapshot::parse_key;
 use crate::repo::validity::forget::{self, Decision, DecisionKind, Decisions};
+use crate::store::side;
 
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
@@ -29,7 +30,7 @@ use crate::sys::parallel;
 
 /// True if an object of this name belongs to a repository, as far as this release knows.
 pub fn is_ours(key: &Key) -> bool {
-    key.kind() != ObjectKind::Foreign && key.kind() != ObjectKind::Parity
+    key.kind() != ObjectKind::Foreign && (key.kind() != ObjectKind::Parity || side::object_of(key).is_some())
 }
 
 /// True if a write-once object no longer has its original contents. `versions` comes from `contents`. The

@@ -23,6 +23,7 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::kind::Rank;
+use crate::store::side;
 
 /// Maximum bytes of objects in memory; a larger object is processed alone.
 const BUDGET_BYTES: u64 = 512 << 20;
@@ -175,6 +176,10 @@ impl Plan {
         let Some((_, body)) = self.read_sound(stack)? else { return Ok(None) };
         let bytes = body.len() as u64;
         match there {
+            // The side file that it had follows, and may be needed to mend it.
+            None if side::key_of(key).is_some_and(|side| self.has(&side)) => {
+                target.create_alone(key, body).map(|()| Some(bytes))
+            }
             None => target.create(key, body).map(|()| Some(bytes)),
             Some(size) if size == bytes && target.get_bounded(key, size)? == body => Ok(None),
             Some(_) => Err(StoreError::AlreadyExists { location: target.location(), key: key.to_string() }),

@@ -1,6 +1,6 @@
 //! Every version of every object in the stores of a repository, and which of them is the sound one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -14,7 +14,9 @@ use crate::store::ObjectMeta;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::past::{Held, PastStore, by_key};
+use crate::store::side;
 use crate::store::vault::{ObjectVersion, VersionId};
 
 /// No object of a repository is larger, and the store's figure is untrusted.
@@ -129,7 +131,15 @@ impl History {
                 objects.entry(stack.key().clone()).or_default().push(stack);
             }
         }
-        Ok(Self { places, objects })
+        let mut history = Self { places, objects };
+        // Nothing would bring back the hidden spare of a pack that was destroyed, so no snapshot may rely on it.
+        let is_destroyed =
+            |object: Key| object.kind() == ObjectKind::Pack && history.created(object.as_str()).is_none();
+        let is_remnant =
+            |key: &&Key| side::object_of(key).is_some_and(is_destroyed) && !history.is_in_sight(key.as_str());
+        let remnants: BTreeSet<Key> = history.objects.keys().filter(is_remnant).cloned().collect();
+        history.reject(|key| remnants.contains(key));
+        Ok(history)
     }
 
     pub fn stacks(&self) -> impl Iterator<Item = &Stack> {

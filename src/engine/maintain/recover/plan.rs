@@ -23,10 +23,11 @@ use crate::repo::keys::slots::{self, certificates};
 use crate::repo::objects::spare;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
-use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::{Snapshot, parse_key};
 use crate::repo::validity::epoch_store;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
+use crate::store::side;
 
 #[derive(Debug)]
 pub struct Plan {
@@ -80,6 +81,7 @@ impl Plan {
         let left_out = left_out.map(Key::new).collect::<Result<_, _>>()?;
         let mut plan = Self { history, indexed, returning, unremoved, left_out, revival };
         plan.complete_index()?;
+        plan.add_sides(&hidden);
         plan.admit_keys()?;
         Ok(plan)
     }
@@ -108,6 +110,19 @@ impl Plan {
             }
         }
         Ok(())
+    }
+
+    /// A side file comes back with its object, or as all that is left of a snapshot's record.
+    fn add_sides(&mut self, hidden: &BTreeSet<String>) {
+        let is_wanted = |object: Key| {
+            self.has(&object)
+                || parse_key(object.as_str()).is_some_and(|(_, id)| self.revival.wanted.contains(&id))
+        };
+        let sides = hidden
+            .iter()
+            .filter(|key| Key::new(*key).ok().as_ref().and_then(side::object_of).is_some_and(is_wanted));
+        let sides: Vec<String> = sides.cloned().collect();
+        self.returning.extend(sides);
     }
 
     /// The keys of the slots whose removal is undone sign again.

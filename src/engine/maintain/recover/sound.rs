@@ -32,6 +32,7 @@ fn is_reused(kind: ObjectKind) -> bool {
         | ObjectKind::Runbook
         | ObjectKind::Session
         | ObjectKind::Probe
+        | ObjectKind::Parity
         | ObjectKind::EarlyClaim => true,
         ObjectKind::Slot
         | ObjectKind::Pack
@@ -42,7 +43,6 @@ fn is_reused(kind: ObjectKind) -> bool {
         | ObjectKind::Evidence
         | ObjectKind::Log
         | ObjectKind::Aside
-        | ObjectKind::Parity
         | ObjectKind::Barrier
         | ObjectKind::Foreign => false,
     }
@@ -103,12 +103,11 @@ pub(super) fn verify(
         | ObjectKind::Evidence
         | ObjectKind::Runbook => true,
         ObjectKind::Session => !stack.is_hidden(),
-        ObjectKind::Log => stack.distinct().len() > 1,
+        ObjectKind::Log | ObjectKind::Parity => stack.distinct().len() > 1,
         // `keys` has done these, and `apply` verifies a pack when it writes one.
         ObjectKind::Config | ObjectKind::Generation | ObjectKind::Slot | ObjectKind::Pack => false,
         ObjectKind::Probe
         | ObjectKind::Aside
-        | ObjectKind::Parity
         | ObjectKind::Barrier
         | ObjectKind::EarlyClaim
         | ObjectKind::Foreign => false,

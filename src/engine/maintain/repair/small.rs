@@ -1,6 +1,8 @@
 //! Repairs the small objects from their spare copies. Whatever is overwritten or deleted is kept aside first,
 //! except for the remains of a key slot that a signed record says was removed.
 
+use std::collections::BTreeSet;
+
 use crate::base::time::Timestamp;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::pairs::{self, Loss, State};
@@ -11,6 +13,8 @@ use crate::repo::init;
 use crate::repo::keys::rotate;
 use crate::repo::keys::slots::removal;
 use crate::repo::layout::KEYS_PREFIX;
+use crate::repo::objects::aside;
+use crate::repo::objects::copies::compare_spare;
 use crate::repo::objects::spare::{self, Pair, spare_key};
 use crate::repo::open::{OpenError, Repository};
 use crate::repo::validity::forget::{DecisionKind, Decisions, decide};
@@ -84,6 +88,23 @@ fn mend(
         State::Sound | State::SlotGone(_) | State::Lost(_) | State::Unread(_) => {}
     }
     Ok(())
+}
+
+/// Rewrites those of the `damaged` objects and spare copies whose counterpart is intact, and does nothing else.
+/// A check must have found them mendable: only that tells a lost object from a deleted one.
+pub fn mend_pairs(repository: &Repository, damaged: &BTreeSet<Key>) -> Vec<(Key, Result<(), StoreError>)> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let mend = |name: &Key| {
+        let key = Key::new(spare::original_of(name.as_str()).unwrap_or(name.as_str()))?;
+        let pair = compare_spare(client, keyring, &key)?;
+        aside::keep(repository, name)?;
+        spare::mend(client, &key, &pair)?;
+        Ok(spare::compare(client, &key)? == Pair::Sound)
+    };
+    let paired = damaged.iter().filter(|key| key.kind().traits().has_spare);
+    let tried =
+        paired.map(|key| (key.clone(), mend(key))).filter(|(_, is_sound)| !matches!(is_sound, Ok(false)));
+    tried.map(|(key, is_sound)| (key, is_sound.map(drop))).collect()
 }
 
 /// Deletes an unreadable decision. Because it may have undone a `forget`, all forgotten snapshots that still

@@ -16,6 +16,7 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
+use crate::store::side;
 
 /// Why nothing may be deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -190,7 +191,8 @@ impl<'a> Versioned<'a> {
     }
 
     pub fn hide(&self, key: &Key) -> Result<(), StoreError> {
-        delete::one(self.0, key)
+        // If it only looks planted because it has rotted, its spare is all that is left.
+        delete::alone(self.0, key)
     }
 }
 
@@ -212,7 +214,10 @@ impl Redundant {
         let is_garbage = |key: &str| {
             garbage.contains(key) && clearance.map_or(!is_data(key), |cleared| cleared.allows(key))
         };
-        let only_here = held.iter().filter(|key| !is_elsewhere(key) && !is_garbage(key.as_str()));
+        let may_go = |key: &Key| is_elsewhere(key) || is_garbage(key.as_str());
+        let only_here = held
+            .iter()
+            .filter(|key| !may_go(key) && !side::object_of(key).is_some_and(|object| may_go(&object)));
         let only_here: Vec<String> = only_here.map(Key::to_string).collect();
         if only_here.is_empty() { Ok(Self { keys: held }) } else { Err(only_here) }
     }

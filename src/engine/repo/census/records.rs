@@ -30,7 +30,7 @@ impl Records {
     }
 
     /// Reads only what collections have written, which every role can read.
-    pub(in crate::repo) fn read_collected(client: &Client, keyring: &Keyring) -> Result<Self, EpochError> {
+    pub fn read_collected(client: &Client, keyring: &Keyring) -> Result<Self, EpochError> {
         epoch_store::with_lists(client, keyring, |epoch| {
             let (ledger, heads) =
                 client.beside(|| epoch_store::read_ledger(client, epoch), || Heads::read(client, epoch));
@@ -84,6 +84,16 @@ impl Records {
             let is_named = heads.has_deleted(hash) || heads.saw_unreadable(id);
             heads.covers(host, id, sequence, epoch) && (is_named || !would_be_named)
         })
+    }
+
+    /// Whether no collection can have deleted the record of `snapshot`, which has this `hash`.
+    pub(in crate::repo) fn would_keep(&self, snapshot: &Snapshot, hash: &ObjectHash) -> bool {
+        // A release without spares could not read a damaged record, and may have been told to forget it.
+        let was_abandoned = self.heads.as_ref().is_some_and(|heads| heads.saw_unreadable(&snapshot.id));
+        self.visibility.ledger.contains(&snapshot.id)
+            || !self.visibility.is_void(&snapshot.id, snapshot.epoch)
+                && !self.has_deleted(hash)
+                && !was_abandoned
     }
 
     /// Whether `entry` is void although no collection has seen it: it was missing then, or came too late.

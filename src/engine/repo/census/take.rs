@@ -127,8 +127,9 @@ fn look(
 pub fn lost_heads(repository: &Repository) -> Vec<String> {
     let (client, state_dir) = (repository.client(), repository.history_dir());
     let is_stored = |host: &str, head: &Head| {
-        let found = Key::new(snapshot_key(host, &head.id)).and_then(|key| client.stat(&key));
-        !matches!(found, Err(StoreError::NotFound { .. }))
+        let Ok(key) = Key::new(snapshot_key(host, &head.id)) else { return true };
+        !matches!(client.stat(&key), Err(StoreError::NotFound { .. }))
+            || snapshot::spares::holds(client, &key, &head.hash)
     };
     let mut suspects = remembered::all(&state_dir);
     suspects.retain(|(host, head)| head.is_lost || !is_stored(host, head));

@@ -86,7 +86,7 @@ impl Briefs {
             by_host(client, hosts)
         } else {
             (self.listed_whole, self.is_changed) = (now, is_due);
-            client.list(ObjectKind::Snapshot.prefix())
+            snapshot::spares::list(client, repository.keyring(), ObjectKind::Snapshot.prefix())
         };
         let listed = listed.map_err(SnapshotError::Store)?;
         let stamp = |meta: &ObjectMeta| {

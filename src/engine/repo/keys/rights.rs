@@ -9,6 +9,7 @@ use crate::base::role::Role::{Maintainer, Restorer, Writer};
 use crate::repo::layout::host_for_key;
 use crate::store::kind::ObjectKind;
 use crate::store::rights::{Act, Grant};
+use crate::store::side;
 
 /// The grants of each role, in the order in which a policy has them.
 #[rustfmt::skip]
@@ -69,7 +70,9 @@ fn rights(kind: ObjectKind) -> &'static [Right] {
         ObjectKind::Log => &[(Writer, "Read", "*"), (Writer, "Add", "*"), ADD, COLLECT],
         ObjectKind::Aside => &[ADD, (Restorer, "KeepAside", "*"), (Restorer, "RemoveKeys", "keys/*")],
         ObjectKind::Barrier => &[(Maintainer, "Add", "state")],
-        ObjectKind::Parity | ObjectKind::EarlyClaim => &[],
+        // A writer's rights follow from those to the objects; see `grants`.
+        ObjectKind::Parity => &[ADD, COLLECT, VOUCH],
+        ObjectKind::EarlyClaim => &[],
         // Its prefix is empty, so these cover every kind.
         ObjectKind::Foreign => &[
             (Maintainer, "LookBack", "*"),
@@ -87,8 +90,9 @@ pub fn grants(role: Role, host: &str) -> Vec<Grant> {
     let grant = |&(_, name, act): &(Role, &'static str, Act)| {
         let of_kind = |kind: &ObjectKind| {
             let own = rights(*kind).iter().filter(move |right| (right.0, right.1) == (role, name));
-            own.map(|(.., rest)| format!("{}{}", kind.prefix(), rest.replace("HOST", &host)))
-                .collect::<Vec<_>>()
+            let keys = own.map(|(.., rest)| format!("{}{}", kind.prefix(), rest.replace("HOST", &host)));
+            let sides = keys.clone().filter(|_| role == Writer && kind.traits().side.is_some());
+            keys.chain(sides.map(|key| format!("{}{key}", side::PREFIX))).collect::<Vec<_>>()
         };
         Grant { name, act, keys: ObjectKind::ALL.iter().flat_map(of_kind).collect() }
     };

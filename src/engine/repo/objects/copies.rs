@@ -30,6 +30,8 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
+use crate::store::side;
+use crate::store::side::file::SideFile;
 
 /// The result of verifying one copy of an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,6 +104,8 @@ pub fn verdict(
             let Some(row) = pack_name(text).and_then(|name| packs(&name)) else { return Verdict::Unknown };
             sound_directory(keyring, &row, key, body).map_or(Verdict::Unknown, |found| of(found.is_some()))
         }
+        ObjectKind::Parity if side::object_of(key).is_none() => Verdict::Unknown,
+        ObjectKind::Parity => of(SideFile::parse(body).is_some_and(|side| side.is_intact())),
         ObjectKind::Session if session::parse_session_key(text).is_some() => {
             let decoded = record::decode::<SessionRecord>(keyring, session::SESSION_CONTEXT, body);
             of(decoded.is_ok_and(|(record, _)| text.ends_with(&record.id.to_string())))
@@ -109,7 +113,6 @@ pub fn verdict(
         ObjectKind::Session
         | ObjectKind::Probe
         | ObjectKind::Aside
-        | ObjectKind::Parity
         | ObjectKind::Barrier
         | ObjectKind::EarlyClaim
         | ObjectKind::Foreign => Verdict::Unknown,

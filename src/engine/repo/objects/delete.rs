@@ -15,7 +15,15 @@ pub(in crate::repo) fn one(client: &Client, key: &Key) -> Result<(), StoreError>
     all(client, std::slice::from_ref(key))
 }
 
-/// Deletes `keys` in any order.
+/// Deletes `keys` in any order, and then their side files.
 pub(in crate::repo) fn all(client: &Client, keys: &[Key]) -> Result<(), StoreError> {
-    client.delete_permitted(Permit, keys)
+    client.delete_permitted(Permit, keys)?;
+    // A side file that stays is an orphan, which the next `prune` deletes.
+    let _ = client.delete_permitted(Permit, &client.sides_of(keys));
+    Ok(())
+}
+
+/// Deletes `key`, and leaves its side file.
+pub(in crate::repo) fn alone(client: &Client, key: &Key) -> Result<(), StoreError> {
+    client.delete_permitted(Permit, std::slice::from_ref(key))
 }

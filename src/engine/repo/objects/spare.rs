@@ -125,7 +125,12 @@ pub fn get_verified<T, E>(
         Err(error) if is_of_object(&error) => error,
         read => return read,
     };
-    read(client, key, max_bytes).and_then(|body| decode(&body).ok()).ok_or(error)
+    let found = read(client, key, max_bytes).and_then(|body| decode(&body).ok());
+    // One that was not there may have been written a moment later.
+    if found.is_some() && !matches!(&error, Unread::Store(error) if error.is_not_found()) {
+        client.watch().note_mended(key);
+    }
+    found.ok_or(error)
 }
 
 /// True if this one object is missing or damaged, as opposed to the whole store failing.

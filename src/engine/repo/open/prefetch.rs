@@ -20,6 +20,7 @@ use crate::store::client::Client;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 use crate::store::prefetch::Read;
+use crate::store::side;
 
 /// Hosts whose newest snapshots are looked for early. A machine mostly has one.
 const HEADS_MAX: usize = 4;
@@ -47,6 +48,7 @@ pub fn beside_key(client: &Client, state: &Path, config: &Config, purpose: Purpo
     let heads = heads.iter().filter_map(|(host, head)| Key::new(snapshot_key(host, &head.id)).ok());
     heads.take(HEADS_MAX).for_each(|key| client.prefetch(Read::Stat(key)));
     let damage = damage::directory();
+    let spares = format!("{}{}", side::PREFIX, ObjectKind::Snapshot.prefix());
     let prefixes: &[&str] = match purpose {
         Purpose::Backup => &[ObjectKind::Segment.prefix(), &damage],
         Purpose::Restore => &[
@@ -56,6 +58,7 @@ pub fn beside_key(client: &Client, state: &Path, config: &Config, purpose: Purpo
             epoch::PREFIX,
             DECISIONS_PREFIX,
             ObjectKind::Snapshot.prefix(),
+            &spares,
         ],
         Purpose::Other => &[],
     };

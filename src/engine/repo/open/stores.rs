@@ -18,9 +18,11 @@ use crate::repo::layout::CONFIG_KEY;
 use crate::repo::open::LocalPaths;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
+use crate::store::place::{self, Place};
 use crate::store::replicas::meet::{Token, nothing_there};
 use crate::store::replicas::spec::{ReplicaSpec, SetOptions};
 use crate::store::replicas::{Opened, ReplicatedStore, SetError};
+use crate::store::side::share::Share;
 use crate::store::tuning::Tuning;
 use crate::store::{self, Store};
 use crate::sys::error::SysError;
@@ -84,13 +86,13 @@ pub fn connect(
 ) -> Result<Client, ConnectError> {
     if stores.replicas.is_empty() {
         let store = stores.one(stores.url, matches!(expect, Expect::Nothing), stores.tuning)?;
-        return Ok(Client::new(store)?.with_interrupt(interrupt));
+        return Ok(stores.client(store, interrupt)?);
     }
     let opened = open_replicas(stores, expect)?;
     let writes = stores.as_of.is_none() && !matches!(expect, Expect::Anything);
     let queues = local.filter(|_| writes).and_then(|local| queue_dir(&stores.replicas[0].url, local));
     let set = ReplicatedStore::new(opened, stores.set, queues.as_deref())?;
-    let client = Client::new(Arc::new(set))?.with_interrupt(interrupt);
+    let client = stores.client(Arc::new(set), interrupt)?;
     match expect {
         Expect::Repository => meet(&client, &[]),
         Expect::RepositoryToFill(names) => meet(&client, names),
@@ -103,6 +105,17 @@ impl<'a> Stores<'a> {
     /// Only the store at `url`, with the same options.
     pub fn only(&self, url: &'a str) -> Self {
         Self { url, replicas: &[], ..*self }
+    }
+
+    /// Whether all stores are buckets, which keep redundancy of their own and charge for reading.
+    pub fn are_buckets(&self) -> bool {
+        let mut urls = self.replicas.iter().map(|spec| spec.url.as_str()).chain([self.url]);
+        urls.all(|url| matches!(place::parse(url), Ok(Place::S3(_))))
+    }
+
+    fn client(&self, store: Arc<dyn Store>, interrupt: &Interrupt) -> Result<Client, StoreError> {
+        let share = self.tuning.parity.unwrap_or(if self.are_buckets() { Share::OFF } else { Share::USUAL });
+        Ok(Client::new(store)?.with_interrupt(interrupt).with_sides(share, self.tuning.observer.clone()))
     }
 
     fn one(&self, url: &str, create: bool, tuning: &Tuning) -> Result<Arc<dyn Store>, StoreError> {

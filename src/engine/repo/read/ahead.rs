@@ -199,8 +199,12 @@ impl IndexedRepository {
 
     /// Discards all that is cached of a pack that could not be read, and names it in the `error`.
     pub(super) fn distrust(&self, pack: &PackRow, error: PackError<StoreError>) -> ReadError {
-        self.ahead.kept().packs.remove(&pack.name);
-        self.readers.lock().unwrap_or_else(PoisonError::into_inner).remove(&pack.name);
+        self.forget_cached(&pack.name);
         pack_error(pack.name, error)
+    }
+
+    pub(super) fn forget_cached(&self, pack: &PackName) {
+        self.ahead.kept().packs.remove(pack);
+        self.readers.lock().unwrap_or_else(PoisonError::into_inner).remove(pack);
     }
 }

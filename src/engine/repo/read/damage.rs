@@ -15,6 +15,7 @@ use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New};
 use crate::repo::open::Repository;
+use crate::repo::read::wear::Wear;
 use crate::store::key::Key;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
@@ -48,6 +49,8 @@ pub struct KnownDamage {
     /// Objects of a database's log that cannot be read, each with the reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub log: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Wear::is_empty")]
+    pub mended: Wear,
     /// Accepted damage: maps `"<finding code> <object>"` to the parts that were damaged at the time. Further
     /// or different damage to the same object is reported as new.
     #[serde(default, rename = "accepts")]
@@ -89,6 +92,7 @@ pub fn load(repository: &Repository) -> KnownDamage {
         known.packs.extend(here.packs);
         known.snapshots.extend(here.snapshots);
         known.log.extend(here.log);
+        known.mended.merge(&here.mended);
         known.accepted.extend(here.accepted);
     }
     known
@@ -181,6 +185,8 @@ impl KnownDamage {
         self.snapshots = &(&self.snapshots - &before.snapshots) | &known.snapshots;
         self.log.retain(|key, _| !before.log.contains_key(key));
         self.log.extend(known.log.clone());
+        self.mended.retain(|key, entry| before.mended.get(key) != Some(entry));
+        self.mended.merge(&known.mended);
         for (pack, bad) in &known.packs {
             let all = self.packs.entry(*pack).or_default();
             all.is_lost |= bad.is_lost;
@@ -226,6 +232,7 @@ mod tests {
     fn known(packs: &[u8], accepted: &[&str]) -> KnownDamage {
         let bad = |name: &u8| (PackName([*name; 16]), BadPack { is_lost: true, ..BadPack::default() });
         KnownDamage {
+            mended: Default::default(),
             snapshots: Default::default(),
             log: Default::default(),
             packs: packs.iter().map(bad).collect(),

@@ -4,7 +4,6 @@
 //! small files from decompressing. The data before the damage still decompresses, and each chunk in it is
 //! verified against its id as usual.
 
-use std::ops::Range;
 use std::sync::PoisonError;
 
 use bytes::Bytes;
@@ -15,10 +14,11 @@ use crate::compress::Decompressor;
 use crate::index::rows::{Location, PackRow};
 use crate::pack::reader::{PackReader, pack_key};
 use crate::repo::objects::copies::{Verdict, has_copies, slice, verdict};
+use crate::repo::read::mended::Fetch;
 use crate::repo::read::{IndexedRepository, pack_row};
-use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::rescue::Rescued;
+use crate::store::side::patch::Patch;
 
 impl IndexedRepository {
     /// The block at `location`, if it is the most recently salvaged block.
@@ -38,54 +38,57 @@ impl IndexedRepository {
         let reader = self.pack_reader(&location.pack, location.kind, location.pack_len).ok()?;
         let start = u64::from(location.block_offset);
         let frame = start..start + u64::from(location.frame_len);
-        let mut fetch = |range| self.fetch_padded(&location.pack, range);
+        let key = Key::new(pack_key(&location.pack)).ok()?;
+        let mut fetch = |range| self.fetch_patched(&key, &Patch::default(), range);
         let mut decompressor = Decompressor::new().ok()?;
         let block = reader.read_damaged_block(frame, location.raw_len, &mut decompressor, &mut fetch).ok()?;
         let block = Bytes::from(block);
-        let key = (location.pack, location.block_offset);
-        *self.salvaged.lock().unwrap_or_else(PoisonError::into_inner) = Some((key, block.clone()));
+        self.keep_salvaged(location, &block);
         Some(block)
     }
 
-    /// Like `salvage`, on each replica's copy until `intact` finds its chunk: the damage differs among them.
+    fn keep_salvaged(&self, location: &Location, block: &Bytes) {
+        let key = (location.pack, location.block_offset);
+        *self.salvaged.lock().unwrap_or_else(PoisonError::into_inner) = Some((key, block.clone()));
+    }
+
+    /// Like `salvage`, on each replica's copy and with the side file, until `intact` finds its chunk.
     pub(super) fn salvage_copies(
         &self,
         location: &Location,
         intact: impl Fn(Bytes) -> Option<Bytes>,
     ) -> Option<Bytes> {
         let start = u64::from(location.block_offset);
-        self.from_copies(&pack_row(location), |reader, fetch| {
+        let read = |reader: &PackReader, fetch: &mut Fetch<'_>| {
             let (frame, mut decompressor) =
                 (start..start + u64::from(location.frame_len), Decompressor::new().ok()?);
             let block = reader
                 .read_damaged_block(frame, location.raw_len, &mut decompressor, &mut |range| fetch(range));
-            intact(block.ok()?.into())
-        })
-    }
-
-    /// Fetches `range` of a pack, with zeros for what lies beyond the end of a pack that was cut off.
-    fn fetch_padded(&self, pack: &PackName, range: Range<u64>) -> Result<Bytes, StoreError> {
-        let error = match self.fetch(pack, range.clone()) {
-            Err(error @ StoreError::ShortRead { .. }) => error,
-            fetched => return fetched,
+            let block = Bytes::from(block.ok()?);
+            if self.salvaged(location).is_none() {
+                self.keep_salvaged(location, &block);
+            }
+            intact(block)
         };
-        let size = self.repository().client().stat(&Key::new(pack_key(pack))?)?.size;
-        if !(range.start + 1..range.end).contains(&size) {
-            return Err(error);
-        }
-        let mut bytes = self.fetch(pack, range.start..size)?.to_vec();
-        bytes.resize((range.end - range.start) as usize, 0);
-        Ok(bytes.into())
+        self.read_from_replicas(&pack_row(location), read)
+            .or_else(|| self.read_patched(&pack_row(location), read))
     }
-}
 
-impl IndexedRepository {
-    /// Calls `read` on another replica's copy of a damaged pack. Prefers an intact copy, which then replaces
-    /// the damaged ones; otherwise uses the first copy on which `read` succeeds.
+    /// Calls `read` on a better copy of a damaged pack: another replica's, or the one that its side file gives.
     pub fn from_copies<T>(
         &self,
         pack: &PackRow,
-        read: impl Fn(&PackReader, &mut dyn FnMut(Range<u64>) -> Result<Bytes, StoreError>) -> Option<T>,
+        read: impl Fn(&PackReader, &mut Fetch<'_>) -> Option<T>,
+    ) -> Option<T> {
+        self.read_from_replicas(pack, &read).or_else(|| self.read_mended(pack, read))
+    }
+
+    /// Calls `read` on another replica's copy of a damaged pack. Prefers an intact copy, which then replaces
+    /// the damaged ones; otherwise uses the first copy on which `read` succeeds.
+    pub(super) fn read_from_replicas<T>(
+        &self,
+        pack: &PackRow,
+        read: impl Fn(&PackReader, &mut Fetch<'_>) -> Option<T>,
     ) -> Option<T> {
         let client = self.repository().client();
         if !has_copies(client) {

@@ -1,7 +1,7 @@
 //! Searches for a chunk before declaring it lost: tries all its locations, lists the segments again, tries
 //! packs of the wrong length, and reads the directories of packs that no segment describes.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::PoisonError;
 
 use bytes::Bytes;
@@ -64,9 +64,10 @@ impl IndexedRepository {
         let known: HashSet<PackName> = packs.iter().map(|pack| pack.name).collect();
         let stored = self.repository().stored_packs(false).map_err(ReadError::List)?;
         // A pack of the wrong length still decrypts up to the change, and a replica may have it whole.
-        self.index().readmit(
-            &gone_packs(&packs, &stored).into_iter().filter(|name| stored.contains_key(name)).collect(),
-        );
+        let mut gone: HashSet<PackName> = gone_packs(&packs, &stored).into_iter().collect();
+        let spared = self.spared(&packs, &gone);
+        gone.retain(|name| stored.contains_key(name) || spared.contains(name));
+        self.index().readmit(&gone);
         let mut strays: Vec<(PackName, u64)> =
             stored.into_iter().filter(|(name, _)| !known.contains(name)).collect();
         strays.sort_unstable();
@@ -84,6 +85,14 @@ impl IndexedRepository {
         }
         *is_done = true;
         Ok(())
+    }
+
+    /// Those of the packs that are `gone` whose side file is large enough to be a copy.
+    fn spared(&self, packs: &[PackRow], gone: &HashSet<PackName>) -> HashSet<PackName> {
+        let sizes = if gone.is_empty() { HashMap::new() } else { self.repository().pack_sides() };
+        let is_spared =
+            |pack: &&PackRow| gone.contains(&pack.name) && sizes.get(&pack.name) > Some(&pack.sealed_len);
+        packs.iter().filter(is_spared).map(|pack| pack.name).collect()
     }
 
     /// A pack's own directory; `None` if it is damaged, cold, or not readable with this key slot.

@@ -18,7 +18,7 @@ use crate::repo::census::records::Records;
 use crate::repo::layout::host_for_key;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::remembered::{self, Head};
-use crate::repo::snapshot::{Snapshot, SnapshotError, decode, parse_key};
+use crate::repo::snapshot::{Snapshot, SnapshotError, decode, object_key, parse_key, spares};
 use crate::repo::validity::epoch::Epoch;
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
@@ -69,8 +69,7 @@ impl Chain {
         let lock = create_private_dir(&dir).ok();
         let lock = lock.and_then(|()| acquire_waiting(&dir.join(format!("{host}.lock"))).ok());
         let head = Head::read(&state_dir, &host);
-        let mut listed =
-            client.list(&format!("{}{host}/", ObjectKind::Snapshot.prefix())).map_err(ChainError::Store)?;
+        let mut listed = list_own(repository, &host, head.as_ref()).map_err(ChainError::Store)?;
         listed.sort_by_key(|meta| Reverse(meta.modified));
         let ids: Vec<SnapshotId> = listed.iter().filter_map(id_of).collect();
         let stored_head = head.as_ref().filter(|head| ids.contains(&head.id));
@@ -131,6 +130,24 @@ impl Chain {
     }
 }
 
+/// The records of `host`. Spares are looked at only if the `head` is not among them, which saves most backups a
+/// request.
+fn list_own(repository: &Repository, host: &str, head: Option<&Head>) -> Result<Vec<ObjectMeta>, StoreError> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let folder = format!("{}{host}/", ObjectKind::Snapshot.prefix());
+    let Some(head) = head else { return spares::list(client, keyring, &folder) };
+    let (mut listed, key) = (client.list(&folder)?, object_key(host, &head.id)?);
+    let counts = |records: Records| records.of_head(host, head, true) == Standing::There;
+    if listed.iter().all(|meta| id_of(meta) != Some(head.id))
+        && spares::holds(client, &key, &head.hash)
+        && Records::read_collected(client, keyring).is_ok_and(counts)
+    {
+        client.watch().note_mended(&key);
+        listed.push(ObjectMeta { key, size: 0, modified: head.finished });
+    }
+    Ok(listed)
+}
+
 /// A number above those of all `listed` snapshots, for a machine that has not made the newest and may be
 /// unable to read it: the store's timestamps in milliseconds exceed any earlier number.
 fn above_all(listed: &[ObjectMeta]) -> u64 {
@@ -178,10 +195,17 @@ fn newest_link(
         if known.is_some_and(|head| head.earlier.contains(&id)) {
             continue;
         }
-        match most_common_copy(repository.client(), &meta.key) {
+        let accept = |object: &Bytes| (!is_damaged(&id, object)).then(|| object.clone());
+        let mended = || repository.client().get_mended(&meta.key, limits::SNAPSHOT_MAX_BYTES, accept).ok()?;
+        let read = match most_common_copy(repository.client(), &meta.key) {
+            Ok(object) if decode(repository.keyring(), host, &id, &object).is_ok() => Ok(object),
+            Err(error) if error.is_not_found() && !repository.client().watch().is_lost(&meta.key) => continue,
+            read => mended().map_or(read, Ok),
+        };
+        match read {
             Ok(object) if is_damaged(&id, &object) => continue,
             Ok(object) => return Ok(Some((id, ObjectHash(*blake3::hash(&object).as_bytes())))),
-            Err(StoreError::NotFound { .. }) => continue,
+            Err(error) if error.is_not_found() || error.is_unreadable() => continue,
             Err(error) => return Err(ChainError::Store(error)),
         }
     }

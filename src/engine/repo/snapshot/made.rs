@@ -22,6 +22,7 @@ use crate::repo::validity::epoch_store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::kind::ObjectKind;
+use crate::store::side;
 use crate::sys::parallel;
 use crate::text::format;
 
@@ -116,8 +117,12 @@ impl Dates {
     fn add_store(&mut self, client: &Client) -> Result<(), StoreError> {
         let config = config_key();
         let oldest = first_dates(client, config.as_str())?.into_iter().map(|(_, time)| time).min();
-        for (key, time) in first_dates(client, ObjectKind::Snapshot.prefix())? {
-            let Some((_, id)) = parse_key(&key) else { continue };
+        // A record that was mended has a new date, and its spare still has the old one.
+        let spares = first_dates(client, &format!("{}{}", side::PREFIX, ObjectKind::Snapshot.prefix()));
+        for (key, time) in
+            [first_dates(client, ObjectKind::Snapshot.prefix())?, spares.unwrap_or_default()].concat()
+        {
+            let Some((_, id)) = parse_key(key.strip_prefix(side::PREFIX).unwrap_or(&key)) else { continue };
             let known = self.stored.entry(id).or_insert((time, oldest));
             *known = (*known).min((time, oldest));
         }

@@ -363,7 +363,10 @@ impl Session {
 
     /// Commits: creates the snapshot's object, then makes sure that it is valid. Returns its hash.
     pub fn commit(self, keyring: &Keyring, snapshot: &Snapshot) -> Result<ObjectHash, SessionError> {
-        let stored = self.store(keyring, snapshot).and_then(|hash| self.confirm(snapshot).map(|()| hash));
+        let stored = self.store(keyring, snapshot).and_then(|(key, object)| {
+            self.client.beside(|| self.client.add_side(&key, &object), || self.confirm(snapshot)).1?;
+            Ok(ObjectHash(*blake3::hash(&object).as_bytes()))
+        });
         // The session ends only now: a void record that no session explains counts as a loss.
         if stored.is_ok() {
             self.end()
@@ -389,17 +392,16 @@ impl Session {
         Ok(())
     }
 
-    fn store(&self, keyring: &Keyring, snapshot: &Snapshot) -> Result<ObjectHash, SessionError> {
+    fn store(&self, keyring: &Keyring, snapshot: &Snapshot) -> Result<(Key, Bytes), SessionError> {
         let object = Bytes::from(snapshot::encode(keyring, snapshot)?);
-        let hash = ObjectHash(*blake3::hash(&object).as_bytes());
         let key = snapshot::object_key(&self.host, &self.id).map_err(SessionError::Store)?;
-        match self.client.create(&key, object.clone()) {
-            Ok(()) => Ok(hash),
+        match self.client.create_alone(&key, object.clone()) {
+            Ok(()) => Ok((key, object)),
             Err(StoreError::AlreadyExists { .. }) => {
                 // The existing object may be our own write, if the store's response was lost.
                 let found = self.client.get_bounded(&key, limits::SNAPSHOT_MAX_BYTES);
                 let is_own = found.map_err(SessionError::Store)? == object;
-                if is_own { Ok(hash) } else { Err(SessionError::Taken) }
+                if is_own { Ok((key, object)) } else { Err(SessionError::Taken) }
             }
             Err(error) => Err(SessionError::Store(error)),
         }

@@ -14,7 +14,6 @@ use crate::repo::validity::epoch::Epoch;
 use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::repo::validity::forget::{DecisionError, Decisions};
 use crate::store::client::Client;
-use crate::store::kind::ObjectKind;
 use crate::text::format;
 
 /// The records that decide whether a snapshot is visible.
@@ -142,8 +141,7 @@ pub fn find_past_damage(
         return Err(not_found());
     }
     let wanted = spec.to_ascii_lowercase();
-    let objects =
-        snapshot::objects(client.list(ObjectKind::Snapshot.prefix()).map_err(SnapshotError::Store)?);
+    let objects = snapshot::objects(snapshot::stored(client, keyring)?);
     let mut matches: Vec<Snapshot> = Vec::new();
     let (mut damaged, mut epoch_damage) = (None, None);
     for (key, host, id) in &objects {

@@ -112,12 +112,19 @@ impl Known {
             }
         };
         // An attempt that was killed may have reached too few replicas, or not have synced the directory.
-        if client.store().replicas().is_some() || !client.is_distant() {
+        let is_unsure = client.store().replicas().is_some() || !client.is_distant();
+        let sides = client.sides_of(std::slice::from_ref(key));
+        let lacks_side = sides.iter().any(|side| client.stat(side).is_err_and(|error| error.is_not_found()));
+        if (is_unsure || lacks_side) && !client.watch().mended().contains(key) {
             let body = client.get_bounded(key, OBJECT_MAX_BYTES)?;
             let written = match client.store().replicas() {
-                Some(_) => client.create(key, body),
-                None => client.put(key, body),
+                Some(_) => client.create_alone(key, body.clone()),
+                None if is_unsure => client.put(key, body.clone()),
+                None => Ok(()),
             };
+            if lacks_side {
+                client.add_side(key, &body);
+            }
             match written {
                 Ok(()) | Err(StoreError::AlreadyExists { .. }) => {}
                 Err(error) => return Err(error.into()),

@@ -5,6 +5,7 @@
 //! without which nobody could tell a gap from a fork.
 
 use bytes::Bytes;
+use crc_fast::crc64_nvme;
 use serde::{Deserialize, Serialize};
 
 use crate::base::error_kind::chain;
@@ -51,6 +52,8 @@ pub struct Plain {
     pub stored: Stored,
     contents: Vec<u8>,
     digest: [u8; 32],
+    /// Taken before the digest, to show that the contents have not changed in memory since.
+    sum: u64,
 }
 
 fn digest(keyring: &Keyring, contents: &[u8]) -> [u8; 32] {
@@ -94,11 +97,12 @@ impl Plain {
             }
             _ => (Header::of(&contents).map_or_else(system, |header| Ok(header.system))?, None),
         };
+        let sum = crc64_nvme(&contents);
         let whole = digest(keyring, &contents);
         let digest = std::array::from_fn(|at| whole[at]);
         let key = Stored::key_for(system, name, &digest, summary, 1)?;
         let stored = Stored { key, system, name: name.to_owned(), file, digest, summary };
-        Ok(Self { stored, contents, digest: whole })
+        Ok(Self { stored, contents, digest: whole, sum })
     }
 
     /// The plaintext of the object `key`, compressed on up to `threads` threads.
@@ -107,6 +111,9 @@ impl Plain {
         let parts: Vec<&[u8]> = self.contents.chunks(FRAME_BYTES).collect();
         let frames = parallel::try_map(threads, &parts, |part| compress::compress_record(part, LEVEL));
         let frames = frames.map_err(|error| failed(chain(&error)))?;
+        if crc64_nvme(&self.contents) != self.sum {
+            return Err(failed(CompressError::Altered.to_string()));
+        }
         let statement = Statement {
             schema: SCHEMA.into(),
             key: key.to_string(),
@@ -193,6 +200,9 @@ pub fn read(repository: &Repository, stored: &Stored) -> Result<(Vec<u8>, Certif
         open(keyring, identities, key, body)
     }) {
         Ok(read) => Ok(read),
+        Err(Unread::Store(error)) if error.is_unreadable() => {
+            Err(WalError::Damaged { key: key.to_string(), what: chain(&error) })
+        }
         Err(Unread::Store(error)) => Err(error.into()),
         Err(Unread::Damaged(what)) => {
             // To a key from before a rotation, all that is newer looks damaged.

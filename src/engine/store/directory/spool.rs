@@ -39,6 +39,10 @@ impl Spool for Nameless {
         self.file.write_all_at(bytes, offset).map_err(|error| self.failed(error))
     }
 
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), StoreError> {
+        self.file.read_exact_at(buffer, offset).map_err(|error| self.failed(error))
+    }
+
     fn create(self: Box<Self>) -> Result<(), StoreError> {
         let (path, leaf) = self.key.split();
         let sync = || habits::sync_file(&self.file).map_err(|error| self.failed(error));

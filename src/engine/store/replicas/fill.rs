@@ -352,7 +352,7 @@ impl Set {
 fn is_damage(error: &StoreError) -> bool {
     match error {
         StoreError::Quorum { action, .. } => *action == "copy",
-        StoreError::Io { action, .. } => *action == "read" && error.is_of_one_object(),
+        StoreError::Io { .. } => error.is_unreadable(),
         _ => matches!(error, StoreError::ShortRead { .. } | StoreError::TooLarge { .. }),
     }
 }

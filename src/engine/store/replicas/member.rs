@@ -12,6 +12,7 @@ use bytes::Bytes;
 use crate::base::error_kind::chain;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::replicas::breaker::{Breaker, State};
 use crate::store::replicas::policy::Candidate;
 use crate::store::replicas::queue::Queue;
@@ -36,6 +37,8 @@ pub struct Member {
     pub repaired: AtomicU64,
     /// True while the replica is excluded pending its first answer.
     pub is_awaited: AtomicBool,
+    /// Set when the replica refuses a side file, and cleared when that has been reported.
+    pub refuses_sides: AtomicBool,
     /// Number of damaged objects this replica has returned.
     damages: AtomicU32,
     store: RwLock<Result<Arc<dyn Store>, String>>,
@@ -74,6 +77,7 @@ impl Member {
             missed: AtomicU64::new(0),
             repaired: AtomicU64::new(0),
             is_awaited: AtomicBool::new(false),
+            refuses_sides: AtomicBool::new(false),
             damages: AtomicU32::new(0),
             store: RwLock::new(store),
             cold: Mutex::default(),
@@ -228,13 +232,29 @@ impl Member {
     pub async fn write(&self, key: &Key, body: Bytes, replaces: bool) -> Result<(), StoreError> {
         let limit = self.write_limit(body.len() as u64);
         let request = |store: Arc<dyn Store>| async move {
-            if replaces { store.put(key, body).await } else { store.create(key, body).await }
+            if replaces {
+                store.put(key, body).await
+            } else {
+                self.excuse(key, store.create(key, body).await)
+            }
         };
         self.ask(limit, None, request).await
     }
 
     pub async fn delete(&self, key: &Key) -> Result<(), StoreError> {
-        self.ask(self.read_limit(0), None, |store| async move { store.delete(key).await }).await
+        self.ask(self.read_limit(0), None, |store| async move { self.excuse(key, store.delete(key).await) })
+            .await
+    }
+
+    /// An older `serve` or bucket policy refuses all side files. Such a replica is neither down nor behind.
+    fn excuse(&self, key: &Key, result: Result<(), StoreError>) -> Result<(), StoreError> {
+        match result {
+            Err(StoreError::Denied { .. }) if key.kind() == ObjectKind::Parity => {
+                self.refuses_sides.store(true, Ordering::Relaxed);
+                Ok(())
+            }
+            result => result,
+        }
     }
 
     pub async fn list(&self, prefix: &str) -> Listing {

@@ -66,6 +66,7 @@ use crate::store::key::Key;
 use crate::store::random::mix;
 use crate::store::replicas::queue::{Queue, Task};
 use crate::store::replicas::spec::{ReplicaSpec, SetOptions, majority};
+use crate::store::side;
 use crate::store::ssh::address::SshAddress;
 use crate::store::{ObjectMeta, Store, StoreFuture};
 use crate::sys::error::SysError;
@@ -189,6 +190,13 @@ impl Set {
 
     /// Takes the messages recorded since the last call.
     pub fn take_notes(&self) -> Vec<String> {
+        for member in self.members.iter().filter(|one| one.refuses_sides.swap(false, Ordering::Relaxed)) {
+            self.note(format!(
+                "replica {} refuses parity and spares; {}",
+                member.spec.name,
+                side::REFUSAL_ADVICE
+            ));
+        }
         std::mem::take(&mut *self.notes.lock().unwrap_or_else(PoisonError::into_inner))
     }
 

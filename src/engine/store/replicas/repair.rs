@@ -109,7 +109,7 @@ async fn replace_at(member: &Member, key: &Key, good: Bytes) -> Result<bool, Sto
     let room = (good.len() as u64).saturating_mul(2).max(1 << 20);
     match member.get(key, room, member.read_limit(room.min(LARGE_BYTES))).await {
         Ok(body) if body == good => Ok(false),
-        Err(error) if !is_answer(&error) => Err(error),
+        Err(error) if !is_answer(&error) && !error.is_unreadable() => Err(error),
         _ => member.write(key, good, true).await.map(|()| true),
     }
 }

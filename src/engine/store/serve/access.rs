@@ -7,6 +7,7 @@ use crate::store::key::{Key, check_prefix};
 use crate::store::kind::ObjectKind;
 use crate::store::rights::{Act, Grant};
 use crate::store::serve::wire::{Op, Request};
+use crate::store::side;
 use crate::store::ssh::fault::Fault;
 
 /// The most folders above an object that a writer adds. Folders are never removed, and no quota counts them.
@@ -79,8 +80,9 @@ impl Access {
     /// Refuses a writer what would be harmless in a bucket: in a directory, a file named `packs/ab` would keep
     /// every host from making that folder, and nothing would ever list or remove a file named like litter.
     fn well_placed(&self, key: Key) -> Result<Key, Fault> {
-        let names: Vec<&str> = key.as_str().split('/').collect();
-        let fits = match key.kind() {
+        let object = side::object_of(&key).unwrap_or_else(|| key.clone());
+        let names: Vec<&str> = object.as_str().split('/').collect();
+        let fits = match object.kind() {
             ObjectKind::Segment => names.len() == 2,
             ObjectKind::Pack => names.len() == 3 && names[1].len() == 2,
             ObjectKind::Snapshot | ObjectKind::Session | ObjectKind::HostNote => names.len() == 3,

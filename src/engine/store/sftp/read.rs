@@ -80,6 +80,10 @@ impl Sftp {
                 Err(error) if status_of(&error) == Some(StatusCode::Eof) => {
                     return Err(Fault::Short { start: range.start, end: range.end, size: at });
                 }
+                // The protocol has no status for EIO, and little else fails on a file that is open.
+                Err(error) if status_of(&error) == Some(StatusCode::Failure) => {
+                    return Err(Fault::Unreadable);
+                }
                 answer => answer?.data,
             };
             let length = data.len() as u64;

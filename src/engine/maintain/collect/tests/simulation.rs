@@ -32,6 +32,7 @@ use crate::repo::validity::visible::{Return, Visibility};
 use crate::repo::validity::{epoch_store, visible};
 use crate::store::client::Client;
 use crate::store::memory::MemoryStore;
+use crate::store::side::share::Share;
 use crate::store::{BlockingStore as _, Store};
 
 /// A rule of the protocol that is left out, to see whether the simulation finds it.
@@ -103,7 +104,7 @@ impl Run<'_> {
                 replicas: client_with_rights(stores, away, process >= BACKUPS),
             }),
         };
-        let client = Client::new(store).unwrap();
+        let client = Client::new(store).unwrap().with_sides(Share::USUAL, None);
         self.world.repository_of(keyring, &process.to_string(), client)
     }
 

@@ -168,6 +168,11 @@ impl Search<'_> {
             }
         }
         self.try_these(role, &found);
+        if let Some(opened) =
+            found.iter().find(|name| self.best.as_ref().is_some_and(|best| best.origin() == *name))
+        {
+            self.client.watch().note_mended(&slot_key(opened)?);
+        }
         Ok(())
     }
 

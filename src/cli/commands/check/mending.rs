@@ -1,0 +1,81 @@
+//! The mending that `repair` and `check --mend` share.
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use crate::base::error_kind::chain;
+use crate::base::time::Clock as _;
+use crate::cli::context::Context;
+use crate::cli::exit::Failure;
+use crate::cli::wear;
+use crate::maintain::check::report::CheckReport;
+use crate::maintain::collect::error::CollectError;
+use crate::maintain::repair::small::mend_pairs;
+use crate::maintain::sides::mend::{MendReport, MendRequest, Reach, mend};
+use crate::repo::read::IndexedRepository;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::sys::clock::SystemClock;
+use crate::text::format;
+
+/// Failures that are named; the findings list the objects of all.
+const NAMED_MAX: usize = 3;
+
+/// Mends the objects `damaged` and those within `reach`, and warns of what cannot be written.
+pub fn run(
+    context: &Context,
+    indexed: &IndexedRepository,
+    damaged: &BTreeSet<Key>,
+    (reach, until): (Reach, Option<Instant>),
+) -> Result<MendReport, Failure> {
+    let (progress, interrupt) = (context.output.progress(), context.interrupt()?);
+    let report = mend(indexed, &MendRequest { damaged, reach, until, monitor: &progress, interrupt })?;
+    progress.finish();
+    report.failed.iter().take(NAMED_MAX).for_each(|(key, error)| warn_of_failure(context, key, error));
+    if let Some(error) = &report.refusal {
+        context
+            .output
+            .warning(&format!("some data is left without parity or a spare: {}", wear::refusal(error)));
+    }
+    Ok(report)
+}
+
+fn warn_of_failure(context: &Context, key: &Key, error: &StoreError) {
+    let advice = match error {
+        StoreError::Denied { .. } => "no role may replace an object, so use a login that has all rights",
+        _ => "if the disk takes no more writes, `lifeboat copy` saves all data to another",
+    };
+    context.output.warning(&format!("{key} cannot be written back: {}; {advice}", chain(error)));
+}
+
+/// Writes back what a check has `found` mendable, adds missing side files, and brings its report up to date.
+pub fn after_check(
+    context: &Context,
+    indexed: &IndexedRepository,
+    found: &mut CheckReport,
+    until: Option<Instant>,
+) -> Result<MendReport, Failure> {
+    let damaged: BTreeSet<Key> = found.mendable_objects().flat_map(Key::new).collect();
+    if damaged.is_empty() && found.counts.unprotected_objects == 0 {
+        return Ok(MendReport::default());
+    }
+    let mut done = run(context, indexed, &damaged, (Reach::Unprotected, until))?;
+    for (key, written) in mend_pairs(indexed.repository(), &damaged) {
+        match written {
+            Ok(()) => done.mended.extend([key]),
+            Err(error) => warn_of_failure(context, &key, &error),
+        }
+    }
+    if context.interrupt()?.is_set() {
+        return Err(CollectError::Interrupted.into());
+    }
+    done.update(&mut found.known, SystemClock.now());
+    found.mark_mended(&done);
+    found.remarks.extend(added(done.sides_added));
+    Ok(done)
+}
+
+/// The line for `count` new side files, if there are any.
+pub fn added(count: u64) -> Option<String> {
+    (count > 0).then(|| format!("parity or a spare added to {}", format::counted(count, "object", "objects")))
+}

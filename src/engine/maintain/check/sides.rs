@@ -1,0 +1,121 @@
+//! Reports the damage that side files can mend, and the side files that are damaged or missing.
+//!
+//! The other parts of a check read through the mending, so they report only what is lost.
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use crate::base::ids::PackName;
+use crate::maintain::check::error::CheckError;
+use crate::maintain::check::objects::Listing;
+use crate::maintain::check::report::Findings;
+use crate::maintain::check::selection::is_selected;
+use crate::maintain::check::{CheckOptions, Context, ReadData};
+use crate::maintain::sides::{Condition, Examiner};
+use crate::repo::read::wear::Wear;
+use crate::repo::remedy::Remedy;
+use crate::store::key::Key;
+use crate::store::side;
+use crate::sys::parallel;
+
+/// Run it last. Returns the objects that have needed mending, with what this check has found out.
+pub fn check_sides(
+    context: &Context<'_>,
+    options: &CheckOptions,
+    listing: &Listing,
+    findings: &mut Findings,
+) -> Result<Wear, CheckError> {
+    let examiner = Examiner::new(context.repository);
+    let mut wear = if context.is_past { Wear::default() } else { context.repository.damage().mended.clone() };
+    wear.merge(&options.wear);
+    let waiting: BTreeSet<Key> = wear.waiting().filter(|_| !options.is_shard).flat_map(Key::new).collect();
+    let object_of = |key: &Key| side::object_of(key).unwrap_or_else(|| key.clone());
+    let mut suspects = context.repository.repository().client().watch().mended();
+    suspects.extend(waiting.iter().map(object_of));
+    let mut unprotected = 0;
+    let mut due = Vec::new();
+    for (key, sizes) in &listing.sides {
+        unprotected += u64::from(examiner.is_unprotected(key, *sizes, &listing.standing.excluded));
+        if suspects.contains(key) || sizes.side == Some(0) || sizes.object == Some(0) && sizes.side.is_some()
+        {
+            due.push((key, true));
+        } else if sizes.object.and(sizes.side).is_some()
+            && (findings.to_compare.contains(key) || is_read(options, key))
+        {
+            due.push((key, findings.to_compare.contains(key)));
+        }
+    }
+    let mut unsettled = BTreeSet::new();
+    for (key, condition) in examine_all(context, options, &examiner, &due)? {
+        if matches!(condition, Condition::Disputed | Condition::Unjudged | Condition::Lost) {
+            unsettled.insert(key.clone());
+        }
+        if matches!(condition, Condition::Lost) && findings.mentions(key.as_str()) {
+            wear.retain(|name, _| name != key.as_str());
+        }
+        report(key, &condition, listing.sides[key].object.is_some(), suspects.contains(key), findings);
+    }
+    let mendable: BTreeSet<&str> = findings.mendable_objects().collect();
+    let is_over = |key: &&Key| !mendable.contains(key.as_str()) && !unsettled.contains(&object_of(key));
+    waiting.iter().filter(is_over).for_each(|key| wear.repaired(key.as_str(), context.now));
+    mendable.iter().for_each(|key| wear.found(key, context.now));
+    wear.expire(context.now);
+    findings.counts.unprotected_objects = unprotected;
+    Ok(wear)
+}
+
+/// Whether the small object `key` is among those that `options` ask to read. Packs and logs choose their own.
+fn is_read(options: &CheckOptions, key: &Key) -> bool {
+    let hash = blake3::hash(key.as_str().as_bytes());
+    !key.kind().traits().is_bulk
+        && options.read_data != ReadData::Damaged
+        && is_selected(options.read_data, &PackName(std::array::from_fn(|at| hash.as_bytes()[at])))
+}
+
+/// The conditions of the objects that are `due`, without their bytes. Those that are not marked as urgent are
+/// skipped once the time is up.
+fn examine_all<'k>(
+    context: &Context<'_>,
+    options: &CheckOptions,
+    examiner: &Examiner<'_>,
+    due: &[(&'k Key, bool)],
+) -> Result<Vec<(&'k Key, Condition)>, CheckError> {
+    let examine = |(key, is_urgent): &&(&'k Key, bool)| {
+        context.check()?;
+        let is_late = !is_urgent && options.until.is_some_and(|until| Instant::now() >= until);
+        let mut condition = if is_late { Condition::Unjudged } else { examiner.examine(key)? };
+        if let Condition::Unprotected(body) | Condition::SideDamaged(body) | Condition::Mendable(body) =
+            &mut condition
+        {
+            drop(std::mem::take(body));
+        }
+        Ok::<_, CheckError>((*key, condition))
+    };
+    let (large, small): (Vec<_>, Vec<_>) = due.iter().partition(|(key, _)| key.kind().traits().is_bulk);
+    let mut found =
+        parallel::try_map(context.repository.repository().client().at_once(small.len()), &small, examine)?;
+    found.extend(parallel::try_map(1, &large, examine)?);
+    Ok(found)
+}
+
+fn report(key: &Key, condition: &Condition, is_stored: bool, is_suspect: bool, findings: &mut Findings) {
+    let name = key.as_str();
+    match condition {
+        Condition::Mendable(_) if is_stored => {
+            findings.mendable("mendable", name, "it is damaged; its parity or spare is used");
+        }
+        Condition::Mendable(_) => findings.mendable("mendable", name, "it is missing; its spare is used"),
+        Condition::SideDamaged(_) => {
+            let what = "this parity or spare is damaged; the object itself is intact";
+            findings.mendable("parity-damaged", &format!("{}{key}", side::PREFIX), what);
+        }
+        Condition::Disputed if is_suspect && !findings.mentions(name) => {
+            let what = "it differs from its parity; only a restorer's key can mend it";
+            findings.damage("parity-differs", name, what, Remedy::Repair);
+        }
+        Condition::Lost if key.kind().traits().is_bulk && !findings.mentions(name) => {
+            findings.damage("parity-exceeded", name, "it is damaged, and cannot be mended", Remedy::ReadData);
+        }
+        _ => {}
+    }
+}

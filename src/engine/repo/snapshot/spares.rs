@@ -1,0 +1,77 @@
+//! Lets the spare of a snapshot's record stand in for a record that is lost.
+//!
+//! A release that knows no spares deletes a record and leaves its spare. So a spare alone counts only if the
+//! records of `prune` show that no collection has given its snapshot up. If they cannot be read, it does not count.
+
+use std::collections::HashSet;
+
+use bytes::Bytes;
+
+use crate::base::ids::ObjectHash;
+use crate::base::limits::SNAPSHOT_MAX_BYTES;
+use crate::repo::census::records::Records;
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::snapshot::{SnapshotError, decode, parse_key};
+use crate::store::client::Client;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::store::{ObjectMeta, side};
+use crate::sys::parallel;
+
+/// Lists the records below `folder`, with those that only their spares are left of. These can then be read.
+pub fn list(client: &Client, keyring: &Keyring, folder: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+    let (spares, listed) =
+        client.beside(|| client.list(&format!("{}{folder}", side::PREFIX)), || client.list(folder));
+    let mut listed = listed?;
+    // Without the spares, the census names a lost record as such.
+    let lone = lone(&listed, spares.unwrap_or_default());
+    let Some(Ok(records)) = (!lone.is_empty()).then(|| Records::read_collected(client, keyring)) else {
+        return Ok(listed);
+    };
+    let judge = |meta: &ObjectMeta| stands_in(client, keyring, &records, &meta.key).unwrap_or(false);
+    let verdicts = parallel::map(client.at_once(lone.len()), &lone, judge);
+    for (meta, _) in lone.into_iter().zip(verdicts).filter(|(_, stands_in)| *stands_in) {
+        client.watch().note_lost(&meta.key);
+        listed.push(meta);
+    }
+    Ok(listed)
+}
+
+/// The `spares` whose records are not `listed`, each under its record's key.
+fn lone(listed: &[ObjectMeta], spares: Vec<ObjectMeta>) -> Vec<ObjectMeta> {
+    // A share that ignores case may spell the two folders of a host differently.
+    let spelled = |meta: &ObjectMeta| meta.key.as_str().to_ascii_lowercase();
+    let stored: HashSet<String> = listed.iter().map(spelled).collect();
+    let spared =
+        spares.into_iter().filter_map(|meta| Some(ObjectMeta { key: side::object_of(&meta.key)?, ..meta }));
+    spared.filter(|meta| !stored.contains(&spelled(meta))).collect()
+}
+
+/// Whether the spare of the missing record `key` takes its place. Read `records` after finding it missing.
+pub fn stands_in(
+    client: &Client,
+    keyring: &Keyring,
+    records: &Records,
+    key: &Key,
+) -> Result<bool, StoreError> {
+    let Some((host, id)) = parse_key(key.as_str()) else { return Ok(false) };
+    let judge = |body: &Bytes| match decode(keyring, host, &id, body) {
+        Ok(snapshot) => Some(records.would_keep(&snapshot, &hash_of(body))),
+        Err(SnapshotError::Damaged { .. }) => None,
+        // This key cannot read it, so it goes by what needs no reading.
+        Err(_) => Some(records.visibility.ledger.contains(&id) || records.visibility.epoch.number == 0),
+    };
+    Ok(client.get_mended(key, SNAPSHOT_MAX_BYTES, judge)?.unwrap_or(false))
+}
+
+/// Whether the spare of the record `key` holds the record with this `hash`.
+pub fn holds(client: &Client, key: &Key, hash: &ObjectHash) -> bool {
+    matches!(
+        client.get_mended(key, SNAPSHOT_MAX_BYTES, |body| (hash_of(body) == *hash).then_some(())),
+        Ok(Some(()))
+    )
+}
+
+fn hash_of(body: &[u8]) -> ObjectHash {
+    ObjectHash(*blake3::hash(body).as_bytes())
+}

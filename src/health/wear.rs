@@ -1,0 +1,75 @@
+//! What this machine knows of the objects that have needed mending, for `status` and the monitors.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use crate::health::kind::Kind;
+use crate::health::picture::Problem;
+use crate::repo::read::wear::{COUNTED_DAYS, Wear};
+use crate::sys::error::SysResult;
+use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
+use crate::text::escape::shell;
+use crate::text::format;
+
+const FOLDER: &str = "mended";
+const FILE_MAX_BYTES: u64 = 16 << 20;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct WearNote {
+    /// The repository's title.
+    pub repository: String,
+    /// Its address, with a directory as an absolute path. A title is only a spelling.
+    pub place: String,
+    pub wear: Wear,
+}
+
+impl WearNote {
+    pub fn load(state: &Path, repository: String, place: String) -> Self {
+        let wear = read(&path(state, &place)).map(|note| note.wear).unwrap_or_default();
+        Self { repository, place, wear }
+    }
+
+    /// All notes. Damaged files are skipped.
+    pub fn list(state: &Path) -> Vec<Self> {
+        fs::read_dir(state.join(FOLDER))
+            .into_iter()
+            .flatten()
+            .flatten()
+            .filter_map(|file| read(&file.path()))
+            .collect()
+    }
+
+    pub fn save(&self, state: &Path) -> SysResult<()> {
+        if self.wear.is_empty() {
+            return remove_if_present(&path(state, &self.place)).map(drop);
+        }
+        create_private_dir(&state.join(FOLDER))?;
+        atomic_write(&path(state, &self.place), &serde_json::to_vec(self).unwrap_or_default())
+    }
+
+    pub fn problem(&self) -> Option<Problem> {
+        let count = format::counted(self.wear.len() as u64, "object has", "objects have");
+        let text = format!("its disk may be failing: {count} needed mending");
+        let (text, command) = match self.wear.waiting().count() {
+            0 => {
+                (format!("{text} within {COUNTED_DAYS} days; replace the disk"), "lifeboat man parity".into())
+            }
+            waiting => (
+                format!("{text}; not repaired yet: {waiting}"),
+                format!("lifeboat repair --repo {}", shell(&self.repository)),
+            ),
+        };
+        (!self.wear.is_empty())
+            .then(|| Problem::new(&self.repository, text, command).of_kind(Kind::DiskFailing))
+    }
+}
+
+fn path(state: &Path, place: &str) -> PathBuf {
+    state.join(FOLDER).join(format!("{}.json", &blake3::hash(place.as_bytes()).to_hex()[..16]))
+}
+
+fn read(path: &Path) -> Option<WearNote> {
+    serde_json::from_slice(&read_bounded(path, FILE_MAX_BYTES).ok()?).ok()
+}

@@ -1,0 +1,149 @@
+//! More damage than parity covers, and forged side files: the loss is named exactly, and no wrong byte is written.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use lifeboat::crypto::sealed;
+use lifeboat::crypto::x25519::Recipient;
+use lifeboat::store::kind::Side;
+use lifeboat::store::side::file::encode;
+use lifeboat::store::side::layout::Layout;
+use lifeboat::store::side::share::Share;
+
+use super::{
+    FETCH, FIXTURE, FailingDisk, SEGMENT, change, expect_every_byte, expect_sound, json, largest, site_with,
+    zero,
+};
+use crate::dice::Dice;
+use crate::kinds::{Site, objects_below};
+use crate::world::noise;
+
+/// The files that a restore loses, which must be those that it and `check` name.
+fn loss(site: &Site) -> BTreeSet<String> {
+    let run = site.run(&format!("restore {} --target out", FIXTURE.source));
+    assert_eq!(run.status, Some(4), "{run:?}");
+    let restored = objects_below(&site.sandbox.path("out"));
+    let mut lost = BTreeSet::new();
+    for (name, body) in &FIXTURE.files {
+        match restored.get(name) {
+            Some(found) => assert!(found == body, "{name} has wrong bytes"),
+            None => lost.extend([name.clone()]),
+        }
+    }
+    let report = json(site, 4, "check --read-data");
+    let paths = report["lost_files"].as_array().unwrap().iter().map(|file| file["path"].as_str().unwrap());
+    assert_eq!(
+        paths.map(|path| path.split_once("/source/").unwrap().1.into()).collect::<BTreeSet<_>>(),
+        lost
+    );
+    assert_eq!(report["mendable_count"], 0);
+    let before = fs::read(site.sandbox.path("one").join(largest("packs/"))).unwrap();
+    assert_eq!(site.run("repair").status, Some(4));
+    assert!(fs::read(site.sandbox.path("one").join(largest("packs/"))).unwrap() == before);
+    lost
+}
+
+#[test]
+fn what_parity_cannot_mend_is_named_and_the_rest_is_restored() {
+    for seed in 0..3 {
+        let (site, first) = (site_with(&FIXTURE.objects), Dice::new(seed).roll(700) as usize);
+        // Without its first sector, nothing of the pack would decrypt.
+        (first..first + 40).chain([0]).for_each(|sector| zero(&site, largest("packs/"), sector));
+        assert!((1..=FIXTURE.files.len()).contains(&loss(&site).len()));
+    }
+}
+
+#[test]
+fn unreadable_sectors_cost_no_more_than_zeros() {
+    if !FailingDisk::is_possible() {
+        return;
+    }
+    let (zeroed, failing) = (site_with(&FIXTURE.objects), site_with(&FIXTURE.objects));
+    (400..460).for_each(|sector| zero(&zeroed, largest("packs/"), sector));
+    let _disk = FailingDisk::mount(&failing, largest("packs/"), 400, 60);
+    assert_eq!(loss(&failing), loss(&zeroed));
+}
+
+/// A pack of `len` bytes that decrypts and is sound in itself, as anybody with the public keys can make.
+fn empty_pack(len: usize) -> Vec<u8> {
+    let generations = String::from_utf8_lossy(&FIXTURE.objects["keys/generations/00000002"]);
+    let generations: serde_json::Value = serde_json::from_str(generations.lines().next().unwrap()).unwrap();
+    let recipient: Recipient = generations["generations"][1]["data"].as_str().unwrap().parse().unwrap();
+    let plain_len = (0..len).rfind(|plain| sealed::sealed_len(*plain) == len).unwrap();
+    let mut plain = [&b"\x5c\x2a\x4d\x18\x10\0\0\0LBPD\x01"[..], &[0; 11], b"\x5d\x2a\x4d\x18"].concat();
+    plain.extend((plain_len as u32 - 32).to_le_bytes());
+    plain.resize(plain_len - 24, 0);
+    plain.extend([&b"LBPT\x01"[..], &[0; 11], &[24], &[0; 7]].concat());
+    sealed::seal(&recipient, &plain).unwrap()
+}
+
+/// Side files that agree with themselves, for other contents than `key` has.
+fn forgeries(key: &str) -> Vec<Vec<u8>> {
+    let mut altered = FIXTURE.objects[key].clone();
+    let len = altered.len();
+    altered[len / 3] ^= 1;
+    let other = FIXTURE.objects[largest("packs/0")].clone();
+    let forge = |(side, body): (Side, Vec<u8>)| {
+        encode(Layout::choose(side, Share::USUAL, body.len() as u64).unwrap(), &body).to_vec()
+    };
+    [
+        (Side::Parity, noise(len, 1)),
+        (Side::Spare, empty_pack(len)),
+        (Side::Spare, other),
+        (Side::Parity, altered),
+    ]
+    .map(forge)
+    .into()
+}
+
+#[test]
+fn a_forged_side_file_costs_no_more_than_a_missing_one() {
+    let (key, side) = (largest("packs/"), format!("parity/{}", largest("packs/")));
+    let damaged = || {
+        let site = site_with(&FIXTURE.objects);
+        zero(&site, key, FIXTURE.objects[key].len() / 3 / super::SECTOR);
+        site
+    };
+    let bare = damaged();
+    fs::remove_file(bare.sandbox.path("one").join(&side)).unwrap();
+    let without = loss(&bare);
+    for forged in forgeries(key) {
+        let site = damaged();
+        change(&site, &side, |body| *body = forged);
+        assert!(loss(&site).is_subset(&without));
+    }
+}
+
+#[test]
+fn a_forged_side_file_of_a_sound_object_is_replaced() {
+    for key in [largest("packs/"), largest("snapshots/new1/"), largest("wal/")] {
+        for forged in forgeries(key) {
+            let site = site_with(&FIXTURE.objects);
+            change(&site, &format!("parity/{key}"), |body| *body = forged);
+            assert_eq!(json(&site, 4, "check --read-data")["findings"][0]["code"], "parity-damaged");
+            site.ok("repair --quick");
+            expect_sound(&site);
+        }
+    }
+}
+
+#[test]
+fn a_sound_pack_in_the_wrong_place_does_not_displace_the_spare() {
+    let (site, key) = (site_with(&FIXTURE.objects), "packs/f0/f004154c06a3a288f1e363bb646e94a6");
+    change(&site, key, |body| *body = empty_pack(body.len()));
+    expect_every_byte(&site);
+    site.ok("repair");
+    expect_sound(&site);
+}
+
+#[test]
+fn a_log_that_cannot_be_mended_stops_the_server() {
+    for forged in forgeries(largest("wal/")) {
+        let site = site_with(&FIXTURE.objects);
+        zero(&site, largest("wal/"), 5);
+        change(&site, &format!("parity/{}", largest("wal/")), |body| *body = forged);
+        assert_eq!(site.run(&format!("{FETCH} {SEGMENT} segment")).status, Some(200));
+        assert!(!site.sandbox.path("segment").exists());
+        assert_eq!(site.run("repair").status, Some(4));
+    }
+}
