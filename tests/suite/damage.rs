@@ -234,7 +234,7 @@ fn what_everything_depends_on_is_there_twice_and_made_anew() {
             };
             let found = run(&["check"]);
             assert_eq!(found.status, Some(4), "{cell}: {found:?}");
-            assert!(found.stdout.contains(&format!("damage {object}: ")), "{cell}: {found:?}");
+            assert!(found.stdout.contains(&format!("mendable {object}: ")), "{cell}: {found:?}");
             assert!(found.stdout.contains("lifeboat repair"), "{cell}: {found:?}");
             check_restore(&world, &cell, "latest", &world.path("source"));
             assert!(world.path("out").exists(), "{cell}: nothing was restored");

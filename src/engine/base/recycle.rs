@@ -12,7 +12,7 @@ use crate::base::budget::Budget;
 
 /// Smaller buffers are left to the allocator, which reuses them itself.
 const BUFFER_MIN_BYTES: usize = 1 << 20;
-const PAGE_BYTES: usize = 4096;
+pub const PAGE_BYTES: usize = 4096;
 /// Number of size classes per power of two. Rounding up makes similar buffers interchangeable.
 const CLASSES: usize = 4;
 

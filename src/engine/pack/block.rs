@@ -2,10 +2,10 @@
 //!
 //! Parity cannot mend what bad memory or a faulty compressor has spoilt before it was computed. So each frame is
 //! decompressed at once. Hashing its chunks a second time would cost too much (benches/README.md). Instead, each
-//! chunk gets a CRC-64 *before* its id is computed, and the CRC is tied to that id: whatever changes the chunk or
-//! its id from then on changes the sum.
+//! chunk gets a 64-bit checksum *before* its id is computed, and the id is folded into it: whatever changes the
+//! chunk or its id from then on changes the sum.
 
-use crc_fast::crc64_nvme;
+use twox_hash::XxHash3_64;
 
 use crate::base::ids::ChunkId;
 use crate::compress::{CompressError, Compressor, Decompressor};
@@ -20,7 +20,7 @@ pub struct Summed {
 
 impl Summed {
     pub fn of(plain: &[u8], id_of: impl FnOnce(&[u8]) -> ChunkId) -> Self {
-        let sum = crc64_nvme(plain);
+        let sum = XxHash3_64::oneshot(plain);
         let id = id_of(plain);
         let words = id.0.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word));
         Self { id, len: plain.len() as u32, sum: words.fold(sum, |sum, word| sum.rotate_left(13) ^ word) }

@@ -135,7 +135,7 @@ fn a_store_that_takes_no_side_files_costs_a_warning_and_not_the_backup() {
 #[test]
 fn status_and_monitors_count_what_readers_and_the_scheduled_check_have_mended() {
     let site = site_with(&FIXTURE.objects);
-    site.configure("url = 'one'\n[job.files]\nsources = ['key']\n[objectives]\nverified_within = '30d'");
+    site.configure("url = 'one'\n[job.files]\nsources = ['key']\nschedule = 'daily'\n[objectives]\nverified_within = '30d'");
     let shows = |machine: &str, line: &str, text: &str| {
         let run = site.run_on(machine, line);
         assert!(run.stdout.contains(text), "{line}: {run:?}");
@@ -144,7 +144,7 @@ fn status_and_monitors_count_what_readers_and_the_scheduled_check_have_mended() 
     zero(&site, largest("packs/"), 3);
     site.run_on("host", &format!("{} {} segment", super::FETCH, super::SEGMENT));
     shows("host", "status", "1 object has needed mending");
-    shows("host", "schedule run check", "has been mended");
+    shows("host", "schedule run check-main", "has been mended");
     expect_sound(&site);
     shows("host", "monitor nagios", "mended=2");
     shows("host", "monitor prometheus", "lifeboat_repository_mended_objects{repository=\"main\"} 2");

@@ -5,8 +5,8 @@
 //! without which nobody could tell a gap from a fork.
 
 use bytes::Bytes;
-use crc_fast::crc64_nvme;
 use serde::{Deserialize, Serialize};
+use twox_hash::XxHash3_64;
 
 use crate::base::error_kind::chain;
 use crate::base::hex;
@@ -97,7 +97,7 @@ impl Plain {
             }
             _ => (Header::of(&contents).map_or_else(system, |header| Ok(header.system))?, None),
         };
-        let sum = crc64_nvme(&contents);
+        let sum = XxHash3_64::oneshot(&contents);
         let whole = digest(keyring, &contents);
         let digest = std::array::from_fn(|at| whole[at]);
         let key = Stored::key_for(system, name, &digest, summary, 1)?;
@@ -111,7 +111,7 @@ impl Plain {
         let parts: Vec<&[u8]> = self.contents.chunks(FRAME_BYTES).collect();
         let frames = parallel::try_map(threads, &parts, |part| compress::compress_record(part, LEVEL));
         let frames = frames.map_err(|error| failed(chain(&error)))?;
-        if crc64_nvme(&self.contents) != self.sum {
+        if XxHash3_64::oneshot(&self.contents) != self.sum {
             return Err(failed(CompressError::Altered.to_string()));
         }
         let statement = Statement {
