@@ -1,7 +1,7 @@
 //! Deletes the side files whose objects are gone, as releases without side files and killed runs leave them.
 //!
 //! A spare may be all that is left of a lost object. So it stays while its snapshot counts, or while the index has
-//! its pack.
+//! its pack. Side files that show the end of a log to be lost stay too.
 
 use std::collections::HashSet;
 
@@ -13,6 +13,7 @@ use crate::repo::census::clearance::Clearance;
 use crate::repo::census::records::Records;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::spares;
+use crate::repo::wal::lost_end;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
@@ -32,7 +33,10 @@ pub fn sweep(repository: &Repository, clearance: &Clearance) {
 
 fn find(repository: &Repository) -> Result<Vec<Key>, CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    let lone = inventory(&client.list("")?).into_iter().filter(|(_, sizes)| sizes.object.is_none());
+    let listed = client.list("")?;
+    let lost: HashSet<Key> = lost_end::among(&listed, &listed).into_iter().map(|one| one.key).collect();
+    let lone =
+        inventory(&listed).into_iter().filter(|(key, sizes)| sizes.object.is_none() && !lost.contains(key));
     let lone: Vec<Key> = lone.map(|(key, _)| key).collect();
     if lone.is_empty() {
         return Ok(lone);

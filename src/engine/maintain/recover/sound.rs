@@ -21,6 +21,7 @@ use crate::store::ObjectMeta;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
+use crate::store::side;
 
 /// Whether a name of this kind is rightly used again once its object is gone, so that the newest version that
 /// verifies is the sound one. Of the others it is the oldest.
@@ -128,11 +129,19 @@ pub(super) fn verify(
     loop {
         let suspects = &suspects_in_log(history) - &verified;
         if suspects.is_empty() {
+            reject_sides_of_planted_log(history);
             return Ok(merged.into_inner().unwrap_or_else(PoisonError::into_inner));
         }
         choose(history, |stack| suspects.contains(stack.key()), is_good, context)?;
         verified.extend(suspects);
     }
+}
+
+/// The side file of a planted segment would make the log look as if its end were lost.
+fn reject_sides_of_planted_log(history: &mut History) {
+    let is_planted = |key: &&Key| key.kind() == ObjectKind::Log && history.created(key.as_str()).is_none();
+    let sides: HashSet<Key> = history.objects.keys().filter(is_planted).filter_map(side::key_of).collect();
+    history.reject(|key| sides.contains(key));
 }
 
 /// The files of the log that could be planted without replacing anything: rivals of others, histories, and

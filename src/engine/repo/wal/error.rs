@@ -34,7 +34,7 @@ pub enum WalError {
     Damaged { key: String, what: String },
     #[error("{name} cannot be stored: {what}")]
     Encode { name: String, what: String },
-    #[error("the log lacks the segment {name}, and has later ones{reach}")]
+    #[error("the log lacks the segment {name}, and does not end before it{reach}")]
     Gap { name: String, reach: String },
 
     #[error(

@@ -111,7 +111,8 @@ fn absent(reader: &Reader<'_>, system: u64, name: &str, file: File) -> Result<Ab
     let is_followed = match file {
         File::Segment(place) => {
             let number = place.number(log.size_bits);
-            log.lines.iter().any(|line| log.name(line, number) == name && !log.along(line, number).is_empty())
+            let goes_on = |line| !log.along(line, number).is_empty() || log.lost_end(line) >= Some(number);
+            log.lines.iter().any(|line| log.name(line, number) == name && goes_on(line))
         }
         File::History(timeline) => timeline > 1 && log.lines.iter().any(|line| line.timeline >= timeline),
         File::Other(_) => false,

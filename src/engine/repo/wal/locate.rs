@@ -158,16 +158,24 @@ impl<'b> Search<'_, 'b> {
 
     fn latest(&self, line: &Line) -> Found<'b> {
         let base = self.base(line, |_| true)?;
+        self.expect_end(line, &base)?;
         match self.log.along(line, self.first_of(&base)).last() {
             Some((last, ..)) => self.at_position(line, Lsn((last + 1) << self.log.size_bits)),
             None => Ok((base, self.stop(line, &base, None, None))),
         }
     }
 
+    /// Fails if the last segments of `line` are lost, and `base` does not have them itself.
+    fn expect_end(&self, line: &Line, base: &Base<'b>) -> Result<(), WalError> {
+        let lost = self.log.lost_end(line).filter(|last| *last > self.first_of(base));
+        lost.map_or(Ok(()), |last| self.log.chain(line, self.first_of(base)..=last).map(drop))
+    }
+
     fn random(&self, lines: &[&Line]) -> Found<'b> {
         let fitting = lines.iter().filter(|line| self.bases.iter().any(|base| line.has(base)));
         let line = fitting.max_by_key(|line| self.log.last_commit(line)).unwrap_or(&lines[0]);
         let base = self.base(line, |_| true)?;
+        self.expect_end(line, &base)?;
         // A drill must not pass because its moment happens to lie before a gap, or before damage.
         if let Some((last, ..)) = self.log.along(line, self.first_of(&base)).last() {
             let chain = self.log.chain(line, self.first_of(&base)..=*last)?;

@@ -11,6 +11,7 @@ use crate::repo::read::damage;
 use crate::repo::wal::base::{Base, Span, spans};
 use crate::repo::wal::error::WalError;
 use crate::repo::wal::local::{marked, passed, system_of};
+use crate::repo::wal::lost_end;
 use crate::repo::wal::name::{File, Lsn, Stored, folder_of, segment_name};
 use crate::repo::wal::{PREFIX, object};
 use crate::store::ObjectMeta;
@@ -120,6 +121,8 @@ pub struct Log {
     pub unsound: BTreeMap<String, String>,
     /// The segments that a server on this machine counts as archived, and which are therefore not on their way.
     archived: BTreeSet<String>,
+    /// The last segment that was stored, if it is lost.
+    lost_end: Option<File>,
     /// Indices into `files`, by timeline and number; that of a sound object, if there is one.
     segments: BTreeMap<(u32, u64), usize>,
 }
@@ -145,14 +148,15 @@ pub fn is_stored(repository: &Repository, system: u64, name: &str) -> Result<boo
 impl Log {
     /// The log of `system`, which may be empty.
     pub fn load(repository: &Repository, system: u64) -> Result<Self, WalError> {
-        let listed = repository.client().list(&format!("{PREFIX}{system}/"))?;
+        let (listed, lost) = lost_end::list(repository.client(), &format!("{PREFIX}{system}/"))?;
         let files = listed.into_iter().filter_map(|meta| Some((Stored::parse(&meta.key)?, meta)));
-        Self::read(repository, system, files.collect())
+        Ok(Self::read(repository, system, files.collect())?.with_lost(&lost))
     }
 
     /// The logs of all clusters.
     pub fn all(repository: &Repository) -> Result<Vec<Self>, WalError> {
-        Self::among(repository, repository.client().list(PREFIX)?)
+        let (listed, lost) = lost_end::list(repository.client(), PREFIX)?;
+        Ok(Self::among(repository, listed)?.into_iter().map(|log| log.with_lost(&lost)).collect())
     }
 
     /// The logs of all clusters, [`judged`](Log::judged), and with what `bases` and their servers tell.
@@ -263,6 +267,16 @@ impl Log {
         self
     }
 
+    fn with_lost(self, lost: &[Stored]) -> Self {
+        Self { lost_end: lost.iter().rfind(|one| one.system == self.system).map(|one| one.file), ..self }
+    }
+
+    /// The number of the segment with which `line` has ended, if that is lost.
+    pub fn lost_end(&self, line: &Line) -> Option<u64> {
+        let File::Segment(place) = self.lost_end? else { return None };
+        (place.timeline == line.timeline).then(|| place.number(self.size_bits))
+    }
+
     pub fn is_sound(&self, stored: &Stored) -> bool {
         !self.unsound.contains_key(stored.key.as_str())
     }
@@ -275,8 +289,8 @@ impl Log {
             lines.entry(timeline).or_insert_with(|| Line::new(timeline, b""));
         }
         let (lines, size_bits) = (lines.into_values().collect(), USUAL_SIZE_BITS);
-        let (conflicts, damaged, unsound, archived, segments) = Default::default();
-        Self { system, size_bits, files, lines, conflicts, damaged, unsound, archived, segments }
+        let (conflicts, damaged, unsound, archived, lost_end, segments) = Default::default();
+        Self { system, size_bits, files, lines, conflicts, damaged, unsound, archived, lost_end, segments }
             .without(BTreeMap::new())
     }
 
@@ -357,7 +371,7 @@ impl Log {
             }
             next = number + 1;
         }
-
+        gaps.extend(self.lost_end(line).filter(|last| *last >= next).map(|last| gap(next..=last, None)));
         gaps
     }
 
@@ -388,7 +402,7 @@ impl Log {
 
     fn lacks(&self, line: &Line, number: u64, before: &[&Stored]) -> WalError {
         let (name, position) = (self.name(line, number), Lsn(number << self.size_bits));
-        if self.along(line, number).is_empty() {
+        if self.along(line, number).is_empty() && self.lost_end(line) < Some(number) {
             return WalError::Beyond(format!(
                 "the log ends before the segment {name}; `--at latest` takes all of it"
             ));

@@ -18,6 +18,7 @@ pub mod latest;
 pub mod local;
 pub mod locate;
 pub mod log;
+pub mod lost_end;
 pub mod name;
 pub mod object;
 pub mod page;
