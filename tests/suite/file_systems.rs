@@ -194,3 +194,22 @@ fn the_difference_to_the_live_tree_is_the_difference_to_the_next_backup() {
         diff live next; grep /src/Dir/ next | diff part -"#,
     );
 }
+
+#[test]
+fn on_ext4_spares_lie_far_from_their_objects_and_a_bad_inode_costs_no_file() {
+    if has_loop_devices() && are_there(&["mkfs.ext4", "debugfs"]) {
+        holds(
+            r#"mkdir odd; truncate -s 20G image; mkfs.ext4 -q -J size=4 image; mount -o loop,noinit_itable image odd
+            mkdir -p odd/backups/repo; cp -a repo/config repo/keys odd/backups/repo; export LIFEBOAT_REPO=$PWD/odd/backups/repo
+            build src 1; ends 0 $LB backup src; cd $LIFEBOAT_REPO
+            for path in $(find snapshots packs/0?); do
+                [ $(($(stat -c %i $path) / 8192)) != $(($(stat -c %i parity/$path) / 8192)) ]
+            done
+            inodes=$(stat -c %i snapshots/*/* packs/0?/* parity/index/*); cd "$OLDPWD"; umount odd
+            for inode in $inodes; do debugfs -w -R "clri <$inode>" image; done
+            mount -o loop,ro image odd; rm -r cache state
+            ends 0 $LB restore latest:$PWD/src -t back; diff -r src back
+            ends 4 $LB check; grep '3 findings of damage, which can be mended' out"#,
+        );
+    }
+}

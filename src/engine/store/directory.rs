@@ -6,6 +6,7 @@
 //! group-writable, the group gets access too. Nothing beneath the root is trusted, so links are never
 //! followed.
 
+mod apart;
 mod spool;
 
 use std::collections::{HashMap, HashSet};
@@ -28,6 +29,7 @@ use crate::store::directory::spool::Nameless;
 use crate::store::draft::Spool;
 use crate::store::error::StoreError;
 use crate::store::key::{Key, RESERVED_SEGMENT, check_prefix, is_litter_folder};
+use crate::store::kind::ObjectKind;
 use crate::store::{BlockingStore, ObjectMeta, reserve};
 use crate::sys::clock::SystemClock;
 use crate::sys::dir::scan;
@@ -82,7 +84,7 @@ impl DirectoryStore {
             Err(error) => return Err(StoreError::from_io(&location, "the directory", "open", error.source)),
         };
         // Best effort: a store that cannot be cleaned can still be read.
-        let _ = sweep(&root);
+        let _ = sweep(&root, &[TMP]).and_then(|()| sweep(&root, &[TMP, apart::APART]));
         let sharing = root.root().handle().stat().map(|stat| Sharing::of(&stat)).unwrap_or_default();
         let (durable, is_lax) = Default::default();
         Ok(Self(Arc::new(Inner { location, root, sharing, durable, is_lax })))
@@ -112,9 +114,9 @@ fn make_root(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Removes abandoned writes from `tmp`.
-fn sweep(root: &Target) -> SysResult<()> {
-    let tmp = root.dir(&[TMP])?;
+/// Removes abandoned writes from the folder at `path`.
+fn sweep(root: &Target, path: &[&[u8]]) -> SysResult<()> {
+    let tmp = root.dir(path)?;
     let abandoned = SystemClock.now().minus(ABANDONED_AFTER);
     for file in scan(tmp.handle())?.entries {
         let is_draft = file.stat.kind == FileKind::File && file.name.starts_with(DRAFT.as_bytes());
@@ -149,6 +151,11 @@ impl Inner {
                 result => return result,
             }
         }
+
+        if path.starts_with(ObjectKind::Parity.prefix()) {
+            // If that fails, the folder is made like any other.
+            let _ = self.make_top_apart(ObjectKind::Parity.top().as_bytes());
+        }
         let mut reached = self.root.root().clone();
         for name in path.split('/') {
             let folder = self.ensure_folder(&reached, name.as_bytes())?;
@@ -174,7 +181,8 @@ impl Inner {
         self.durable.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes an object. On a full disk, releases the reserved space and retries if `key` may use it.
+    /// Writes an object. On a full disk, releases the reserved space and retries if `key` may use it, as may
+    /// a repair.
     fn write(&self, key: &Key, body: &Bytes, replace: bool) -> SysResult<()> {
         let is_full = |error: &SysError| {
             matches!(error.io_kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
@@ -187,11 +195,11 @@ impl Inner {
         }
         match self.try_write(key, body, replace) {
             Err(error) if was_swept(&error) => self.try_write(key, body, replace),
-            Err(error) if is_full(&error) && reserve::is_for(key) => {
+            Err(error) if is_full(&error) && (replace || reserve::is_for(key)) => {
                 // Retry even if there is nothing to release: another thread may have just freed the reserve.
                 reserve::release(&self.root);
                 let written = self.try_write(key, body, replace);
-                if reserve::must_return_after(key) {
+                if replace || reserve::must_return_after(key) {
                     reserve::provide(&self.root, &self.location, &self.sharing, true);
                 }
                 written
@@ -208,7 +216,7 @@ impl Inner {
     fn try_write(&self, key: &Key, body: &Bytes, replace: bool) -> SysResult<()> {
         let (path, leaf) = key.split();
         let folder = self.make_folder(path)?;
-        let tmp = self.ensure_folder(self.root.root(), TMP)?;
+        let tmp = self.drafts(key)?;
         let mut random = [0; 16];
         let filled = SystemRandom::new().fill(&mut random);
         filled.map_err(|_| tmp.handle().error("name a file in", b"", io::Error::other("no random bytes")))?;
@@ -320,10 +328,14 @@ impl Inner {
                 };
             }
         };
-        if let Some(unseen) =
-            listing.errors.into_iter().find(|one| one.error.kind() != io::ErrorKind::NotFound)
-        {
-            return Err(failed(unseen.error));
+        for unseen in listing.errors.into_iter().filter(|one| one.error.kind() != io::ErrorKind::NotFound) {
+            let (error, name) = (failed(unseen.error), String::from_utf8_lossy(&unseen.name));
+            // A file whose inode is damaged costs only itself.
+            if unseen.kind != Some(FileKind::File) || !error.is_of_disk() {
+                return Err(error);
+            }
+            let key = Key::new(format!("{folder}{name}")).ok().filter(|key| !key.is_litter());
+            found.extend(key.map(|key| ObjectMeta { key, size: 0, modified: None }));
         }
         for entry in listing.entries {
             let Ok(name) = str::from_utf8(&entry.name) else { continue };

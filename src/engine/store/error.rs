@@ -220,18 +220,19 @@ impl StoreError {
             | StoreError::Refused { .. }
             | StoreError::Denied { .. }
             | StoreError::Cold { .. } => true,
-            // The disk has failed, or the file system has found its own checksums or structures wrong.
-            StoreError::Io { source, .. } => {
-                matches!(Errno::from_io_error(source), Some(Errno::IO | Errno::BADMSG | Errno::UCLEAN))
-            }
-            _ => false,
+            _ => self.is_of_disk(),
         }
+    }
+
+    /// Whether the disk has failed, or the file system has found its own checksums or structures wrong.
+    pub fn is_of_disk(&self) -> bool {
+        let StoreError::Io { source, .. } = self else { return false };
+        matches!(Errno::from_io_error(source), Some(Errno::IO | Errno::BADMSG | Errno::UCLEAN))
     }
 
     /// Whether the disk cannot read some of the bytes that were asked for.
     pub fn is_unreadable(&self) -> bool {
-        matches!(self, StoreError::Io { action, .. } if *action == Action::Get.as_str())
-            && self.is_of_one_object()
+        matches!(self, StoreError::Io { action, .. } if *action == Action::Get.as_str()) && self.is_of_disk()
     }
 
     /// Whether the store has the object and does not hand it out, which says nothing about its state.

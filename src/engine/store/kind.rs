@@ -58,6 +58,8 @@ kinds! {
     Foreign = "",
 }
 
+/// Ends the key of a spare copy that lies beside its original.
+pub const SPARE_SUFFIX: &str = ".spare";
 /// The config's spare copy lies among the slots, so that whoever may write keys can write it.
 pub const CONFIG_SPARE: &str = "keys/config.spare";
 

@@ -16,11 +16,9 @@ use crate::repo::objects::delete;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
-use crate::store::kind::{CONFIG_SPARE, ObjectKind};
+use crate::store::kind::{CONFIG_SPARE, ObjectKind, SPARE_SUFFIX as SUFFIX};
 use crate::store::refetch::{self, Unread};
 use crate::store::replicas::SpareRules;
-
-const SUFFIX: &str = ".spare";
 
 /// Size of a spare's header: the hash in hexadecimal, plus a line feed.
 const HEAD_BYTES: usize = 65;
@@ -185,7 +183,7 @@ pub fn compare(client: &Client, key: &Key) -> Result<Pair, StoreError> {
         (Some(body), None) if !body.is_empty() && spare.get(HEAD_BYTES..) == Some(&body) => {
             Pair::SpareDamaged(body)
         }
-        (Some(body), None) if spare.len() < HEAD_BYTES => Pair::Alone(body),
+        (Some(body), None) if spare.len() < HEAD_BYTES => Pair::SpareDamaged(body),
         // A copy that was replaced altogether says nothing about the object.
         (Some(body), None) if !body.is_empty() && !resembles(&spare[HEAD_BYTES..], &body) => {
             Pair::SpareDamaged(body)

@@ -8,7 +8,7 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 
 use crate::store::BlockingStore as _;
-use crate::store::directory::{DirectoryStore, TMP};
+use crate::store::directory::DirectoryStore;
 use crate::store::draft::Spool;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
@@ -24,7 +24,7 @@ pub(super) struct Nameless {
 impl Nameless {
     /// `None` if there can be no such file. An ordinary write then succeeds, or tells why it cannot.
     pub(super) fn begin(store: &DirectoryStore, key: &Key) -> Option<Self> {
-        let file = store.0.ensure_folder(store.0.root.root(), TMP).ok()?.create_nameless()?;
+        let file = store.0.drafts(key).ok()?.create_nameless()?;
         store.0.sharing.adopt(&file, false);
         Some(Self { store: store.clone(), key: key.clone(), file })
     }

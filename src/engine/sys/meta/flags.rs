@@ -24,7 +24,7 @@ const NOTAIL: u32 = 0x0000_8000;
 /// Changes to the directory are synchronous.
 const DIRSYNC: u32 = 0x0001_0000;
 /// The top of a hierarchy, for the allocator.
-const TOPDIR: u32 = 0x0002_0000;
+pub const TOPDIR: u32 = 0x0002_0000;
 const NOCOW: u32 = 0x0080_0000;
 /// New entries inherit the directory's project.
 const PROJECT_INHERIT: u32 = 0x2000_0000;

@@ -1,0 +1,50 @@
+//! Keeps spares and parity in another part of the disk than their objects.
+//!
+//! ext4 and XFS put a new file near the directory in which it is created. Drafts from one directory would give an
+//! object and its spare neighbouring inodes and blocks, and one sector holds sixteen inodes. XFS spreads directories
+//! by itself; ext4 does so below a directory that is marked as the top of a hierarchy.
+
+use crate::store::directory::{Inner, TMP};
+use crate::store::key::Key;
+use crate::store::kind::{ObjectKind, SPARE_SUFFIX};
+use crate::sys::error::SysResult;
+use crate::sys::meta::flags;
+use crate::sys::target::TargetDir;
+
+/// The folder in `tmp/` for the drafts of spares and parity.
+pub(super) const APART: &[u8] = b"apart";
+
+impl Inner {
+    /// The folder in which the object `key` is written before it gets its name.
+    pub(super) fn drafts(&self, key: &Key) -> SysResult<TargetDir> {
+        let is_copy = key.kind() == ObjectKind::Parity || key.as_str().ends_with(SPARE_SUFFIX);
+        match is_copy.then(|| self.apart()) {
+            Some(Ok(apart)) => Ok(apart),
+            _ => self.ensure_folder(self.root.root(), TMP),
+        }
+    }
+
+    fn apart(&self) -> SysResult<TargetDir> {
+        self.root.dir(&[TMP, APART]).or_else(|_| {
+            let tmp = self.ensure_folder(self.root.root(), TMP)?;
+            // Other file systems have no such mark.
+            let _ = flags::get(&tmp).and_then(|before| flags::set(&tmp, before | flags::TOPDIR));
+            self.ensure_folder(&tmp, APART)
+        })
+    }
+
+    /// Makes the folder `name` in the root, unless it is there. It is made elsewhere and moved, because ext4
+    /// would put all later folders of the root beside it.
+    pub(super) fn make_top_apart(&self, name: &[u8]) -> SysResult<()> {
+        if self.root.root().handle().stat_child(name).is_ok() {
+            return Ok(());
+        }
+        let apart = self.apart()?;
+        // Only a file system that has taken the mark gains by it, and some mounts move folders badly.
+        if flags::get(self.root.dir(&[TMP])?).unwrap_or(0) & flags::TOPDIR == 0 {
+            return Ok(());
+        }
+        self.ensure_folder(&apart, name)?;
+        apart.rename(name, self.root.root(), name, false)
+    }
+}
