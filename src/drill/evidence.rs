@@ -7,9 +7,12 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::base::ids::SnapshotId;
+use crate::base::limits;
 use crate::crypto::digest::sha256;
 use crate::crypto::sign::PublicKey;
 use crate::drill::error::DrillError;
@@ -19,9 +22,11 @@ use crate::repo::keys::certificate::{Certificate, SignedCertificate};
 use crate::repo::layout::host_for_key;
 use crate::repo::objects::evidence::{Audience, EVIDENCE_PREFIX, EvidenceError, New, key, put};
 use crate::repo::open::Repository;
-use crate::repo::snapshot::snapshot_key;
+use crate::repo::snapshot::{decode, object_key, snapshot_key};
 use crate::rescue::record::Verdict;
+use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::refetch::{Unread, get_verified};
 
 const PAYLOAD_TYPE: &str = "application/vnd.in-toto+json";
 const PREDICATE_TYPE: &str = "https://in-toto.io/attestation/test-result/v0.1";
@@ -79,6 +84,18 @@ pub struct Read {
     pub fingerprint: Fingerprint,
 }
 
+/// The SHA-256 of a snapshot's record as it was written, even if the stored one has to be mended.
+fn record_digest(repository: &Repository, host: &str, id: &SnapshotId) -> Result<String, StoreError> {
+    let digest = |object: &Bytes| match decode(repository.keyring(), &host_for_key(host), id, object) {
+        Ok(_) => Ok(sha256(object)),
+        Err(_) => Err(sha256(object)),
+    };
+    match get_verified(repository.client(), &object_key(host, id)?, limits::SNAPSHOT_MAX_BYTES, digest) {
+        Ok(digest) | Err(Unread::Damaged(digest)) => Ok(digest),
+        Err(Unread::Store(error)) => Err(error),
+    }
+}
+
 /// Signs `drill` with the key of the slot that opened `repository`.
 pub fn sign(repository: &Repository, drill: &Drill) -> Result<Envelope, DrillError> {
     let keyring = repository.keyring();
@@ -86,8 +103,7 @@ pub fn sign(repository: &Repository, drill: &Drill) -> Result<Envelope, DrillErr
     let mut subject = Vec::new();
     for tested in drill.rehearsals.iter().flat_map(|rehearsal| &rehearsal.snapshots) {
         let name = snapshot_key(&host_for_key(&tested.host), &tested.id);
-        let object = Key::new(name.clone()).and_then(|key| repository.client().get(&key));
-        let digest = sha256(&object.map_err(DrillError::Store)?);
+        let digest = record_digest(repository, &tested.host, &tested.id).map_err(DrillError::Store)?;
         subject.push(json!({"name": name, "digest": {"sha256": digest}}));
     }
     let tests = |wanted: &[Verdict]| -> Vec<String> {

@@ -138,10 +138,12 @@ impl<'a> Examiner<'a> {
             Sizes { object: Some(object.len() as u64), side: stored.as_ref().map(|side| side.len() as u64) };
         let (differs, is_everywhere) = self.compare(key, &object, stored);
         let is_short = self.is_unprotected(key, sizes, &HashSet::new()) || !is_everywhere;
-        if sizes.side.is_some() && !differs && !is_short {
+        let is_uneven = self.is_uneven(key, &object);
+        if sizes.side.is_some() && !differs && !is_short && !is_uneven {
             return Ok(Condition::Sound);
         }
-        Ok(match self.verify(key, &object, differs) {
+        Ok(match self.verify(key, &object, differs || is_uneven) {
+            Verdict::Good if is_uneven => Condition::Mendable(object),
             Verdict::Good if differs => Condition::SideDamaged(object),
             Verdict::Good if is_short => Condition::Unprotected(object),
             Verdict::Good => Condition::Sound,
@@ -153,6 +155,21 @@ impl<'a> Examiner<'a> {
                     |body: &Bytes| (self.verify(key, body, true) == Verdict::Good).then(|| body.clone());
                 client.get_mended(key, max_bytes, accept)?.map_or(Condition::Lost, Condition::Mendable)
             }
+        })
+    }
+
+    /// Whether a replica on a disk has a damaged copy beside `object`. Buckets charge for reading, and are left out.
+    fn is_uneven(&self, key: &Key, object: &Bytes) -> bool {
+        let client = self.client();
+        let members =
+            client.store().replicas().into_iter().flat_map(|replicas| replicas.set().members()).enumerate();
+        let mut disks =
+            members.filter(|(_, member)| member.store().is_some_and(|store| store.vault().is_none()));
+        disks.any(|(at, _)| match client.with_replicas(|set| set.copy(at, key, object.len() as u64)) {
+            // Racing writers may have left different copies that are all sound.
+            Some(Ok(copy)) => copy != object && self.verify(key, &copy, true) == Verdict::Bad,
+            Some(Err(error)) => error.is_unreadable(),
+            None => false,
         })
     }
 

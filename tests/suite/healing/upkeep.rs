@@ -135,7 +135,7 @@ fn a_store_that_takes_no_side_files_costs_a_warning_and_not_the_backup() {
 #[test]
 fn status_and_monitors_count_what_readers_and_the_scheduled_check_have_mended() {
     let site = site_with(&FIXTURE.objects);
-    site.configure("url = 'one'\n[job.files]\nsources = ['key']\nschedule = 'daily'\n[objectives]\nverified_within = '30d'");
+    site.configure("url = 'one'\n[job.files]\nsources = ['key']\nschedule = 'hourly'\n[objectives]\nverified_within = '30d'");
     let shows = |machine: &str, line: &str, text: &str| {
         let run = site.run_on(machine, line);
         assert!(run.stdout.contains(text), "{line}: {run:?}");
@@ -217,4 +217,72 @@ fn a_bucket_has_spares_which_recover_brings_back_and_sweep_clears_away() {
     site.ok(&format!("forget {} --prune", snapshots(&site, "new2")[0]));
     site.ok("lock sweep --older-than 0s");
     assert_eq!(sides().len(), 2, "{:?}", sides());
+}
+
+#[test]
+fn rescue_and_drill_end_well_on_spares_alone_and_a_full_disk_can_still_be_pruned() {
+    let site = site_with(&FIXTURE.objects);
+    let files = more(&site, 0);
+    site.ok("backup more --host new2");
+    let new =
+        objects_below(&site.sandbox.path("one")).into_keys().filter(|key| !FIXTURE.objects.contains_key(key));
+    for key in new.filter(|key| key.starts_with("snapshots/") || key.starts_with("packs/0")) {
+        fs::remove_file(site.sandbox.path("one").join(key)).unwrap();
+        assert!(site.run("prune").stderr.contains("can be mended"));
+    }
+    site.ok(&format!("forget {}", snapshots(&site, "new1")[0]));
+    site.ok("prune --delete-only");
+    assert!(!site.sandbox.path("one").join(largest("packs/")).exists());
+    site.ok("drill new2");
+    site.ok("rescue new2 --target out");
+    assert!(
+        objects_below(&site.sandbox.path("out").join(site.sandbox.path("more").strip_prefix("/").unwrap()))
+            == files
+    );
+}
+
+#[test]
+fn a_spare_tells_of_a_snapshot_that_an_older_prune_has_missed() {
+    let site = site_with(&FIXTURE.objects);
+    more(&site, 0);
+    site.ok("backup more --host new2");
+    let first = snapshots(&site, "new2");
+    let index = objects_below(&site.sandbox.path("one/index"));
+    site.ok("backup more --host new2");
+    // Older releases do not look at the segment that announces it.
+    fs::remove_dir_all(site.sandbox.path("one/index")).unwrap();
+    site.fill("one/index", &index);
+    let key = format!("snapshots/new2/{}", snapshots(&site, "new2")[1]);
+    fs::remove_file(site.sandbox.path("one").join(&key)).unwrap();
+
+    older(&site, "prune");
+    assert_eq!(snapshots(&site, "new2"), first);
+    assert!(json(&site, 4, "check").to_string().contains("snapshot-returned"));
+    site.ok(&format!("check --accept {key}"));
+    site.ok("prune");
+    assert_eq!(orphans(&site), 0);
+    site.ok("check");
+}
+
+#[test]
+fn the_side_file_of_a_lost_last_segment_shows_that_the_log_did_not_end_there() {
+    let site = site_with(&FIXTURE.objects);
+    fs::remove_file(site.sandbox.path("one").join(largest("wal/"))).unwrap();
+    site.ok("prune");
+    assert_eq!(site.run(&format!("{} {} segment", super::FETCH, super::SEGMENT)).status, Some(200));
+    assert_eq!(site.run("database restore main --host db1 --at latest --to then --dry-run").status, Some(4));
+    assert_eq!(json(&site, 4, "check")["findings"][0]["code"], "wal-gap");
+    site.fill("pg_wal", &[(super::SEGMENT.into(), FIXTURE.segment.clone())].into());
+    site.ok(&format!("wal push pg_wal/{}", super::SEGMENT));
+    site.ok("check --read-data");
+}
+
+#[test]
+fn repair_finds_a_bad_sector_on_the_replica_that_is_not_read() {
+    let site = site_with(&FIXTURE.objects);
+    site.fill("two", &FIXTURE.objects);
+    zero(&site, largest("packs/"), 7);
+    site.configure("url = 'one'\nreplica_weight = 0\n[[repository.main.replica]]\nname = 'two'\nurl = 'two'");
+    site.ok("repair");
+    expect_sound(&site);
 }

@@ -43,6 +43,10 @@ pub fn run(
 fn warn_of_failure(context: &Context, key: &Key, error: &StoreError) {
     let advice = match error {
         StoreError::Denied { .. } => "no role may replace an object, so use a login that has all rights",
+        StoreError::Full { .. } => "`lifeboat prune --delete-only` works despite this damage",
+        _ if error.is_of_disk() => {
+            "save all data to another disk with `lifeboat copy`, then check this one with fsck"
+        }
         _ => "if the disk takes no more writes, `lifeboat copy` saves all data to another",
     };
     context.output.warning(&format!("{key} cannot be written back: {}; {advice}", chain(error)));

@@ -36,7 +36,7 @@ pub fn repair(context: &Context, repository: &Repository, is_dry_run: bool) -> C
     }
     context
         .output
-        .note("the replicas' packs are compared by size only; `lifeboat replica sync --deep` reads them");
+        .note("packs in buckets or without parity are compared by size only; `lifeboat replica sync --deep` reads them");
     if let Err(failure) = equalise(context, repository, is_dry_run, &mut copies) {
         context.output.warning(&format!("the replicas were not compared: {}", failure.message()));
     }

@@ -104,6 +104,8 @@ fn report(key: &Key, condition: &Condition, is_stored: bool, is_suspect: bool, f
         Condition::Mendable(_) if is_stored => {
             findings.mendable("mendable", name, "it is damaged; its parity or spare is used");
         }
+        // A record is of no use without its data.
+        Condition::Mendable(_) if findings.has_lost_snapshot(key.split().1) => {}
         Condition::Mendable(_) => findings.mendable("mendable", name, "it is missing; its spare is used"),
         Condition::SideDamaged(_) => {
             let what = "this parity or spare is damaged; the object itself is intact";

@@ -50,8 +50,11 @@ pub enum CollectError {
          complete"
     )]
     Lost { count: usize },
-    #[error("{key} is missing, and only its spare is left; nothing is deleted until it is written back")]
-    OnlySpare { key: String },
+    #[error(
+        "{key} is missing or cut off, and can be mended; until it is written back, only `lifeboat prune \
+         --delete-only` deletes anything"
+    )]
+    Mendable { key: String },
     #[error(
         "there is no snapshot, so nothing is deleted: either no backup has finished yet, or `snapshots/` is \
          lost and has to be put back from another copy"
@@ -157,7 +160,7 @@ impl CollectError {
             | CollectError::Junk { .. }
             | CollectError::Decision { .. }
             | CollectError::Lost { .. }
-            | CollectError::OnlySpare { .. }
+            | CollectError::Mendable { .. }
             | CollectError::Segment { .. } => ErrorKind::Damage,
             CollectError::Cache
             | CollectError::Replaced

@@ -39,9 +39,9 @@ impl Live {
         // A store that has lost one record may have lost another with its spare, and left no trace of it.
         let (watch, is_shown) =
             (repository.client().watch(), |id| census.snapshots(Standing::There).any(|one| one.id == id));
-        let mut spared = watch.mended().into_iter().filter(|key| watch.is_lost(key));
+        let mut spared = watch.mended().into_iter().filter(|key| watch.is_lost(key) && !options.only_deletes);
         if let Some(key) = spared.find(|key| parse_key(key.as_str()).is_some_and(|(_, id)| is_shown(id))) {
-            return Err(CollectError::OnlySpare { key: key.to_string() });
+            return Err(CollectError::Mendable { key: key.to_string() });
         }
         Ok(Self { kept: Kept::of(&census, now), census, clearance })
     }

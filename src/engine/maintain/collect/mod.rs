@@ -31,7 +31,7 @@ use crate::maintain::collect::mark::{Choice, Marked, mark};
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::{CollectReport, Ending};
 use crate::maintain::collect::segments::Needless;
-use crate::pack::reader::pack_name;
+use crate::pack::reader::{pack_key, pack_name};
 use crate::repo::early;
 use crate::repo::open::Repository;
 use crate::repo::open::survey::Survey;
@@ -260,13 +260,19 @@ impl<'a> Run<'a> {
         let Context { repository, monitor, interrupt, .. } = self.context;
         monitor.event(Event::Stage("finding out what is needed"));
         // The index is read after the snapshots were listed, so it contains everything that they need.
-        let survey = repository.clone().survey(doomed)?;
+        let mut survey = repository.clone().survey(doomed)?;
+        let mendable = survey.admit_mendable(doomed);
         survey.indexed.index().revoke(live.revoked());
         if let Some(damaged) = survey.indexed.index().damaged().first() {
             return Err(CollectError::Segment { name: damaged.name, what: damaged.error.to_string() });
         }
         let choice = Choice { condemned, doomed, revoked: live.revoked(), earlier };
         let marked = mark(&survey, &live.kept.shown, &choice, monitor, interrupt)?;
+        if let Some(name) =
+            mendable.iter().find(|name| marked.needed.contains_key(name) && !self.options.only_deletes)
+        {
+            return Err(CollectError::Mendable { key: pack_key(name) });
+        }
         self.vouched = survey.indexed.index().vouched();
         Ok((survey, marked))
     }

@@ -9,9 +9,9 @@ use std::time::Instant;
 
 use bytes::Bytes;
 
-use crate::base::budget;
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::base::time::Timestamp;
+use crate::base::{budget, limits};
 use crate::maintain::budget::Budget;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::sides::{Condition, Examiner, Sizes, inventory};
@@ -168,10 +168,16 @@ fn mend_one(examiner: &Examiner<'_>, key: &Key, report: &Mutex<MendReport>) -> R
 
 fn write_back(examiner: &Examiner<'_>, key: &Key, object: Bytes) -> Result<(), StoreError> {
     let client = examiner.client();
-    match client.stat(key) {
+    // This leaves sound replicas alone.
+    if client.heal(key, limits::PACK_MAX_BYTES, &|copy| *copy == object).is_some() {
+        return Ok(());
+    }
+    match client.put(key, object.clone()) {
         // A role may create what it may not replace.
-        Err(StoreError::NotFound { .. }) => client.create_alone(key, object),
-        _ => client.put(key, object),
+        Err(_) if client.stat(key).is_err_and(|error| error.is_not_found()) => {
+            client.create_alone(key, object)
+        }
+        written => written,
     }
 }
 

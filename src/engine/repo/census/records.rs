@@ -97,7 +97,7 @@ impl Records {
     }
 
     /// Whether `entry` is void although no collection has seen it: it was missing then, or came too late.
-    pub(super) fn is_unseen_void(&self, entry: &Listed) -> bool {
+    pub(in crate::repo) fn is_unseen_void(&self, entry: &Listed) -> bool {
         entry.snapshot.as_ref().is_ok_and(|one| {
             self.visibility.is_void(&one.id, one.epoch)
                 && !self.visibility.is_revoked(one)

@@ -28,6 +28,23 @@ pub struct Survey {
     pub stored: HashMap<PackName, u64>,
 }
 
+impl Survey {
+    /// Counts the packs as stored that are missing or cut off, and that their side files give back. Returns them.
+    /// On replicas, such a pack may only be on too few of them, which no side file makes up for.
+    pub fn admit_mendable(&mut self, doomed: &HashSet<PackName>) -> HashSet<PackName> {
+        let (index, mut packs) = (self.indexed.index(), self.indexed.index().packs());
+        let gone = &(&gone_packs(&packs, &self.stored).into_iter().collect::<HashSet<_>>()
+            & &index.described())
+            - doomed;
+        let is_single = self.indexed.repository().client().store().replicas().is_none();
+        packs.retain(|pack| is_single && gone.contains(&pack.name) && self.indexed.can_mend(pack));
+        self.stored.extend(packs.iter().map(|pack| (pack.name, pack.sealed_len)));
+        let names = packs.iter().map(|pack| pack.name).collect();
+        index.readmit(&names);
+        names
+    }
+}
+
 impl Repository {
     /// Loads the index for reading. Packs that are missing or have the wrong size are ignored, so that a
     /// chunk that was stored again is read from its new location; damaged packs are used last.

@@ -11,7 +11,7 @@ use crate::base::ids::ObjectHash;
 use crate::base::limits::SNAPSHOT_MAX_BYTES;
 use crate::repo::census::records::Records;
 use crate::repo::keys::keyring::Keyring;
-use crate::repo::snapshot::{SnapshotError, decode, parse_key};
+use crate::repo::snapshot::{Listed, SnapshotError, decode, parse_key};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
@@ -56,7 +56,15 @@ pub fn stands_in(
 ) -> Result<bool, StoreError> {
     let Some((host, id)) = parse_key(key.as_str()) else { return Ok(false) };
     let judge = |body: &Bytes| match decode(keyring, host, &id, body) {
-        Ok(snapshot) => Some(records.would_keep(&snapshot, &hash_of(body))),
+        Ok(snapshot) if records.would_keep(&snapshot, &hash_of(body)) => Some(true),
+        // A release without spares may have missed the record, and collected its data. The snapshot is void then,
+        // and is listed only for the census to name the loss.
+        Ok(snapshot) => Some(records.is_unseen_void(&Listed {
+            id,
+            host: host.into(),
+            hash: hash_of(body),
+            snapshot: Ok(snapshot),
+        })),
         Err(SnapshotError::Damaged { .. }) => None,
         // This key cannot read it, so it goes by what needs no reading.
         Err(_) => Some(records.visibility.ledger.contains(&id) || records.visibility.epoch.number == 0),

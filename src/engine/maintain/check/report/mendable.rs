@@ -21,6 +21,10 @@ impl Findings {
         mendable(&self.list)
     }
 
+    pub fn has_lost_snapshot(&self, id: &str) -> bool {
+        self.lost_snapshots.contains(id)
+    }
+
     /// Whether there is any finding about `object`.
     pub fn mentions(&self, object: &str) -> bool {
         self.list.iter().any(|finding| finding.object == object)
