@@ -39,7 +39,10 @@ fn a_full_disk_is_freed_by_forgetting_and_pruning() {
         rm disk/filler; $LB backup source; $LB forget --keep-last 1; test -s disk/repo/tmp/reserve";
     let Some(run) = among_mounts(&world, script) else { return };
     assert_eq!(run.status, Some(0), "{run:?}");
-    assert!(run.stdout.contains("freed 5.") && run.stdout.contains("no damage found"), "{run:?}");
+    // Two files of 2.86 MiB, with their padding and parity.
+    let freed = run.stdout.lines().find_map(|line| line.strip_prefix("freed ")?.split_once(" MiB"));
+    let freed_mib: f64 = freed.unwrap().0.parse().unwrap();
+    assert!((5.8..6.3).contains(&freed_mib) && run.stdout.contains("no damage found"), "{run:?}");
 }
 
 #[test]
