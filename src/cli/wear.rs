@@ -33,11 +33,12 @@ pub fn observer(context: &Context, choice: &RepositoryChoice) -> Observer {
         Incident::Unprotected(error) => {
             output.warning(&format!("some data is stored without parity or a spare: {}", refusal(error)));
         }
-        Incident::Mended(_) if is_silent => {}
-        Incident::Mended(key) => {
+        Incident::Mended(_) | Incident::Replaced(_) if is_silent => {}
+        Incident::Mended(key) | Incident::Replaced(key) => {
             let mut count = count.lock().unwrap_or_else(PoisonError::into_inner);
             *count += 1;
-            if *count <= NAMED_MAX {
+            // The replicas give their own warning.
+            if *count <= NAMED_MAX && matches!(incident, Incident::Mended(_)) {
                 output.warning(&format!(
                     "{key} is damaged or missing, and was mended in memory; the disk of {title} may be \
                      failing: run `lifeboat repair`"

@@ -57,7 +57,7 @@ impl WearNote {
                 (format!("{text} within {COUNTED_DAYS} days; replace the disk"), "lifeboat man parity".into())
             }
             waiting => (
-                format!("{text}; not repaired yet: {waiting}"),
+                format!("{text}; not yet seen repaired: {waiting}"),
                 format!("lifeboat repair --repo {}", shell(&self.repository)),
             ),
         };

@@ -170,3 +170,23 @@ fn the_model_of_the_protocol_holds_and_fails_without_any_of_its_rules() {
         }
     }
 }
+
+#[test]
+fn the_script_needs_no_side_files_and_falls_back_on_spares() {
+    if !has_tools() {
+        return;
+    }
+    for lost in [&["parity/"][..], &["snapshots/", "packs/0"]] {
+        let world = World::new();
+        let source = world.path("source");
+        make_sample(&source);
+        assert_eq!(world.run(&["backup", "source"]).status, Some(0));
+        for object in world.objects("") {
+            if lost.iter().any(|start| object.to_str().unwrap().contains(&format!("/repo/{start}"))) {
+                fs::remove_file(object).unwrap();
+            }
+        }
+        recover(&world.path("repo"), &world.path("identity"), &world.path("out"));
+        assert_same(&source, &world.path("out").join(source.strip_prefix("/").unwrap()));
+    }
+}

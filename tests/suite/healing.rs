@@ -126,13 +126,19 @@ impl FailingDisk {
     }
 
     fn mount(site: &Site, key: &str, sector: usize, count: usize) -> Self {
+        let disk = Self::with(site, &format!("bad={key},{sector},{count}"));
+        assert!(fs::read(disk.0.join(key)).is_err());
+        disk
+    }
+
+    fn with(site: &Site, habit: &str) -> Self {
         let disk = Self(site.sandbox.path("disk"));
         fs::create_dir(&disk.0).unwrap();
         let mut command = Command::new("/usr/bin/python3");
         command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/odd_fs.py"));
-        command.args([&site.sandbox.path("one"), &disk.0]).arg(format!("bad={key},{sector},{count}"));
+        command.args([&site.sandbox.path("one"), &disk.0]).arg(habit);
         assert!(command.status().unwrap().success());
-        assert!(fs::read(disk.0.join(key)).is_err());
+
         site.configure("url = 'disk'");
         disk
     }
@@ -241,6 +247,7 @@ fn all_trees_and_records_may_be_lost_or_empty_and_prune_takes_nothing_meanwhile(
         }
         site.run("prune");
         assert!(expect_every_byte(&site).contains("may be failing"));
+
         let report = json(&site, 4, "check");
         assert_eq!(report["damage_count"], report["mendable_count"], "{report}");
         site.ok("repair");

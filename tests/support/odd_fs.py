@@ -8,9 +8,11 @@ no-links   there are no hard links
 no-modes   modes and owners cannot be set
 close=N    bytes beyond the first N are dropped, and only close says so
 fsync=N    the same, and only fsync says so
+drops      writes beyond the first MiB of a file store zeros
 bad=F,S,N  N sectors of the file F, from the number S on, cannot be read; a new file of that name can
 
-With any of them, a rename takes no flags and a directory cannot be synced.
+With any of them, a rename takes no flags and a directory cannot be synced. While DIRECTORY has a file `unplugged`,
+all reads fail.
 """
 
 import errno
@@ -108,12 +110,16 @@ class OddFileSystem:
         return os.open(self.real(path), flags & os.O_ACCMODE)
 
     def read(self, _path: str, size: int, offset: int, handle: int) -> bytes:
+        if os.path.exists(os.path.join(self.root, "unplugged")):
+            raise OSError(errno.EIO, "unplugged")
         is_hit = offset < self.bad_bytes.stop and self.bad_bytes.start < offset + size
         if is_hit and os.path.sameopenfile(handle, self.bad_file):
             raise OSError(errno.EIO, "bad sector")
         return os.pread(handle, size, offset)
 
     def write(self, _path: str, data: bytes, offset: int, handle: int) -> int:
+        if "drops" in self.habits and offset > 2**20:
+            data = bytes(len(data))
         self.room -= len(data)
         if self.room < 0:
             self.short.add(handle)

@@ -217,6 +217,7 @@ impl Args {
             max_age: self.max_age,
             until,
             is_shard: self.shard.is_some(),
+            reads_all_disks: self.mend,
             ..Default::default()
         }
     }
@@ -224,7 +225,7 @@ impl Args {
 
 /// Runs the check. Returns the outcome and whether all damage was found by reading packs.
 fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outcome, bool), Failure> {
-    let options = args.options();
+    let mut options = args.options();
     if args.mend && context.global.as_of.is_some() {
         return Err(Failure::usage("--mend writes to the repository, which --as-of only shows"));
     }
@@ -233,6 +234,8 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     if options.read_data != ReadData::None {
         let keyring = repository.keyring();
         keyring.need(Role::Restorer, "reading packs")?;
+    } else if args.mend && !args.merge && repository.keyring().role() == Role::Restorer {
+        options.read_data = ReadData::Damaged;
     }
     if !args.accept.is_empty() {
         repository.keyring().need_newest()?;
@@ -241,7 +244,8 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     let mut report = examine(context, &indexed, &options)?;
     if args.mend && !report.lacks_key {
         let done = mending::after_check(context, &indexed, &mut report, options.until)?;
-        tell_of_mending(context, activity, done.mended.len() as u64);
+        let replaced = indexed.repository().client().watch().replaced();
+        tell_of_mending(context, activity, done.mended.union(&replaced).count() as u64);
     }
     let is_accepted = remember(args, context, &indexed, &mut report)?;
     remember_readings(args, context, indexed.repository(), &mut report);

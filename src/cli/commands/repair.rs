@@ -27,7 +27,6 @@ use crate::maintain::sides::mend::Reach;
 use crate::repo::open::Repository;
 use crate::repo::remedy::Remedy;
 use crate::repo::validity::epoch_store::EpochError;
-use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::sys::clock::SystemClock;
 use crate::sys::process;
@@ -166,8 +165,7 @@ fn mend(
     report.objects_mended.extend(sides.mended.iter().map(Key::to_string));
     report.sides_added = sides.sides_added;
     set_aside(repository, plan, &mut report, args.dry_run)?;
-    // A store that knows no side files costs only a warning.
-    Ok((report, matches!(sides.refusal, None | Some(StoreError::Denied { .. }))))
+    Ok((report, sides.refusal.is_none()))
 }
 
 /// The next step for what was `found` after the repair, or in a dry run before it.

@@ -106,7 +106,7 @@ impl<'a> Examiner<'a> {
     /// Reads the object `key` and its side file.
     pub fn examine(&self, key: &Key) -> Result<Condition, StoreError> {
         // Bytes may have been damaged on their way.
-        let mut refetches = if self.client().is_distant() { REFETCHES_MAX } else { 0 };
+        let mut refetches = if self.client().is_distant() { REFETCHES_MAX } else { 1 };
         loop {
             match self.look(key) {
                 Err(error) if error.is_withheld() => return Ok(Condition::Unjudged),

@@ -7,6 +7,7 @@
 //! followed.
 
 mod apart;
+mod failing;
 mod spool;
 
 use std::collections::{HashMap, HashSet};
@@ -227,6 +228,8 @@ impl Inner {
         let written = file.write_all(body).and_then(|()| habits::sync_file(&file));
         // Some shares cannot rename a file that is open.
         drop(file);
+        let written =
+            written.and_then(|()| if replace { failing::read_back(&tmp, draft, body) } else { Ok(()) });
         let placed = written.map_err(|error| tmp.handle().error("write", draft, error)).and_then(|()| {
             if replace {
                 return tmp.rename(draft, &folder, leaf.as_bytes(), true);
@@ -243,7 +246,7 @@ impl Inner {
     }
 
     fn error(&self, key: &str, action: &'static str, source: io::Error) -> StoreError {
-        StoreError::from_io(&self.location, key, action, source)
+        self.unless_gone(StoreError::from_io(&self.location, key, action, source))
     }
 
     fn write_error(&self, key: &Key, source: io::Error) -> StoreError {

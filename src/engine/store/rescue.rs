@@ -72,7 +72,8 @@ impl Client {
                 // Two different bodies are valid, and nothing says which of them the damaged copy had.
                 Some(Ok(body)) if is_good(&body) => seen.is_contested = true,
                 Some(Ok(_)) => seen.damaged.push(at),
-                Some(Err(error)) if is_answer(&error) || error.is_unreadable() => seen.lacking.push(at),
+                Some(Err(error)) if error.is_unreadable() => seen.damaged.push(at),
+                Some(Err(error)) if is_answer(&error) => seen.lacking.push(at),
                 Some(Err(_)) => seen.unseen.push(at),
                 None => {
                     self.store().replicas()?.set().members()[at].was_late();
@@ -92,9 +93,13 @@ impl Client {
             let set = self.store().replicas()?.set();
             seen.damaged.iter().for_each(|at| set.members()[*at].returned_damage(key));
             seen.unseen.iter().for_each(|at| set.not_looked_at(*at, key));
-            for at in seen.damaged.into_iter().chain(seen.lacking) {
+            for at in seen.damaged.iter().copied().chain(seen.lacking) {
                 // A copy that cannot be replaced now is queued and reported by the set.
-                is_everywhere &= self.with_replicas(|set| set.replace(at, key, good.clone()))?.is_ok();
+                let replaced = self.with_replicas(|set| set.replace(at, key, good.clone()))?;
+                if seen.damaged.contains(&at) && matches!(replaced, Ok(true)) {
+                    self.watch().note_replaced(key);
+                }
+                is_everywhere &= replaced.is_ok();
             }
         }
         Some(Rescued { body: good, is_everywhere })

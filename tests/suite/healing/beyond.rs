@@ -3,8 +3,12 @@
 use std::collections::BTreeSet;
 use std::fs;
 
+use lifeboat::base::error_kind::ErrorKind;
 use lifeboat::crypto::sealed;
 use lifeboat::crypto::x25519::Recipient;
+use lifeboat::store::BlockingStore as _;
+use lifeboat::store::directory::DirectoryStore;
+use lifeboat::store::key::Key;
 use lifeboat::store::kind::Side;
 use lifeboat::store::side::file::encode;
 use lifeboat::store::side::layout::Layout;
@@ -146,4 +150,31 @@ fn a_log_that_cannot_be_mended_stops_the_server() {
         assert!(!site.sandbox.path("segment").exists());
         assert_eq!(site.run("repair").status, Some(4));
     }
+}
+
+#[test]
+fn a_disk_that_spoils_what_is_written_does_not_get_to_replace_a_mendable_pack() {
+    let Some(sshd) = crate::sshd::Sshd::start("").filter(|_| FailingDisk::is_possible()) else { return };
+    let site = site_with(&FIXTURE.objects);
+    zero(&site, largest("packs/"), 5);
+    let disk = FailingDisk::with(&site, "drops");
+    for url in [sshd.url("sftp", &disk.0, "admin"), "disk".into()] {
+        site.configure(&format!("url = '{url}'"));
+        let run = site.run("repair");
+        assert!(run.status == Some(4) && run.stderr.contains("other bytes"), "{run:?}");
+    }
+    expect_every_byte(&site);
+}
+
+#[test]
+fn a_disk_that_is_unplugged_has_no_bad_sectors() {
+    if !FailingDisk::is_possible() {
+        return;
+    }
+    let (site, key) = (site_with(&FIXTURE.objects), Key::new(largest("packs/")).unwrap());
+    let disk = FailingDisk::mount(&site, key.as_str(), 5, 1);
+    let store = DirectoryStore::open(&disk.0).unwrap();
+    assert_eq!(store.get_now(&key, u64::MAX).unwrap_err().kind(), ErrorKind::Damage);
+    fs::write(site.sandbox.path("one/unplugged"), "").unwrap();
+    assert_eq!(store.get_now(&key, u64::MAX).unwrap_err().kind(), ErrorKind::Failed);
 }

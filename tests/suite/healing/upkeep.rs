@@ -278,11 +278,16 @@ fn the_side_file_of_a_lost_last_segment_shows_that_the_log_did_not_end_there() {
 }
 
 #[test]
-fn repair_finds_a_bad_sector_on_the_replica_that_is_not_read() {
-    let site = site_with(&FIXTURE.objects);
-    site.fill("two", &FIXTURE.objects);
-    zero(&site, largest("packs/"), 7);
-    site.configure("url = 'one'\nreplica_weight = 0\n[[repository.main.replica]]\nname = 'two'\nurl = 'two'");
-    site.ok("repair");
-    expect_sound(&site);
+fn a_bad_sector_on_one_replica_is_mended_and_counted_whichever_is_read() {
+    for (line, weight) in [("repair", 0), ("check --mend --read-data", 0), ("check --mend --read-data", 1)] {
+        let site = site_with(&FIXTURE.objects);
+        site.fill("two", &FIXTURE.objects);
+        zero(&site, largest("packs/"), 7);
+        let second =
+            format!("[[repository.main.replica]]\nname = 'two'\nurl = 'two'\nweight = {}", 1 - weight);
+        site.configure(&format!("url = 'one'\nreplica_weight = {weight}\n{second}"));
+        site.ok(line);
+        assert!(site.run_on("new", "status").stdout.contains("1 object has needed mending"), "{line}");
+        expect_sound(&site);
+    }
 }

@@ -1,6 +1,7 @@
 //! The mending that `repair` and `check --mend` share.
 
 use std::collections::BTreeSet;
+use std::io::ErrorKind;
 use std::time::Instant;
 
 use crate::base::error_kind::chain;
@@ -44,6 +45,9 @@ fn warn_of_failure(context: &Context, key: &Key, error: &StoreError) {
     let advice = match error {
         StoreError::Denied { .. } => "no role may replace an object, so use a login that has all rights",
         StoreError::Full { .. } => "`lifeboat prune --delete-only` works despite this damage",
+        StoreError::Io { source, .. } if source.kind() == ErrorKind::NotADirectory => {
+            "move away the file that has taken the place of its folder"
+        }
         _ if error.is_of_disk() => {
             "save all data to another disk with `lifeboat copy`, then check this one with fsck"
         }

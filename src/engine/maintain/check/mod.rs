@@ -32,10 +32,12 @@ use crate::maintain::check::error::CheckError;
 use crate::maintain::check::packs::Progress;
 use crate::maintain::check::places::Damage;
 use crate::maintain::check::report::{CheckReport, Findings, Readings};
+use crate::pack::reader::pack_key;
 use crate::repo::read::IndexedRepository;
 use crate::repo::read::damage::KnownDamage;
 use crate::repo::read::verified::VerifiedPacks;
 use crate::repo::read::wear::Wear;
+use crate::store::key::Key;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub enum ReadData {
@@ -74,6 +76,8 @@ pub struct CheckOptions {
     pub opens_packs: bool,
     /// Replace no bad copies of packs beforehand.
     pub is_dry_run: bool,
+    /// Read the copies on all replicas that are disks, and not only one.
+    pub reads_all_disks: bool,
     /// What readers on this machine have had to mend. These objects are looked at in any case.
     pub wear: Wear,
 }
@@ -168,6 +172,10 @@ fn check_once(
         packs::read_packs(context, options, &listing, &mut findings, &mut damage, &verified, progress)?;
     if progress.vanished.len() > vanished {
         return Ok(None);
+    }
+    if options.reads_all_disks && context.repository.repository().client().store().replicas().is_some() {
+        let read = listing.packs.keys().filter(|pack| fresh.get(pack).is_some());
+        findings.to_compare.extend(read.flat_map(|pack| Key::new(pack_key(pack))));
     }
     verified.extend(&fresh);
     let coverage = selection::measure(context, options, &listing, &verified);

@@ -251,6 +251,11 @@ impl CheckReport {
         if self.findings.iter().any(|one| one.code == "no-snapshot") {
             return "nothing can be restored".into();
         }
+        if lost.is_empty()
+            && self.findings.iter().any(|one| ["parity-exceeded", "parity-differs"].contains(&one.code))
+        {
+            return "what it costs is not known yet".into();
+        }
         if lost.is_empty() { "no file loses contents".into() } else { lost.join(", ") }
     }
 

@@ -27,7 +27,8 @@ pub fn choose(
     let mut chosen = in_use(context, listing, options.read_data);
     let last = |pack: &PackRow| last_read(context, verified, &pack.name);
     if let Some(max_age) = options.max_age {
-        chosen.retain(|pack| is_due(context, last(pack), max_age));
+        let damaged = &context.repository.damage().packs;
+        chosen.retain(|pack| is_due(context, last(pack), max_age) || damaged.contains_key(&pack.name));
     }
     chosen.sort_by_key(|pack| (last(pack), pack.name));
     chosen

@@ -11,7 +11,7 @@ use crate::maintain::check::objects::Listing;
 use crate::maintain::check::report::Findings;
 use crate::maintain::check::selection::is_selected;
 use crate::maintain::check::{CheckOptions, Context, ReadData};
-use crate::maintain::sides::{Condition, Examiner};
+use crate::maintain::sides::{Condition, Examiner, Sizes};
 use crate::repo::read::wear::Wear;
 use crate::repo::remedy::Remedy;
 use crate::store::key::Key;
@@ -32,10 +32,9 @@ pub fn check_sides(
     let object_of = |key: &Key| side::object_of(key).unwrap_or_else(|| key.clone());
     let mut suspects = context.repository.repository().client().watch().mended();
     suspects.extend(waiting.iter().map(object_of));
-    let mut unprotected = 0;
+
     let mut due = Vec::new();
     for (key, sizes) in &listing.sides {
-        unprotected += u64::from(examiner.is_unprotected(key, *sizes, &listing.standing.excluded));
         if suspects.contains(key) || sizes.side == Some(0) || sizes.object == Some(0) && sizes.side.is_some()
         {
             due.push((key, true));
@@ -58,9 +57,15 @@ pub fn check_sides(
     let mendable: BTreeSet<&str> = findings.mendable_objects().collect();
     let is_over = |key: &&Key| !mendable.contains(key.as_str()) && !unsettled.contains(&object_of(key));
     waiting.iter().filter(is_over).for_each(|key| wear.repaired(key.as_str(), context.now));
+    let replaced = context.repository.repository().client().watch().replaced();
+    replaced.iter().for_each(|key| wear.repaired(key.as_str(), context.now));
     mendable.iter().for_each(|key| wear.found(key, context.now));
     wear.expire(context.now);
-    findings.counts.unprotected_objects = unprotected;
+    let is_unprotected = |(key, sizes): &(&Key, &Sizes)| {
+        examiner.is_unprotected(key, **sizes, &listing.standing.excluded)
+            && !side::key_of(key).iter().chain([*key]).any(|key| mendable.contains(key.as_str()))
+    };
+    findings.counts.unprotected_objects = listing.sides.iter().filter(is_unprotected).count() as u64;
     Ok(wear)
 }
 

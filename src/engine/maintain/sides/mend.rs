@@ -16,6 +16,7 @@ use crate::maintain::budget::Budget;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::sides::{Condition, Examiner, Sizes, inventory};
 use crate::pack::reader::pack_name;
+use crate::repo::objects::copies::has_copies;
 use crate::repo::read::IndexedRepository;
 use crate::repo::read::damage::KnownDamage;
 use crate::repo::validity::epoch_store;
@@ -96,7 +97,10 @@ pub fn mend(indexed: &IndexedRepository, request: &MendRequest<'_>) -> Result<Me
     let threads = examiner.client().at_once(work.len()).max(parallel::workers(0));
     parallel::try_map(threads, &work, |(reach, key, sizes)| {
         let _held = memory.take(bytes_of(sizes).saturating_mul(2));
-        let is_refused = sizes.side.is_none() && with(&report, |report| report.refusal.is_some());
+        // The other replicas may still take it.
+        let is_refused = sizes.side.is_none()
+            && !has_copies(examiner.client())
+            && with(&report, |report| report.refusal.is_some());
         let is_late = request.until.is_some_and(|until| Instant::now() >= until);
         if !request.interrupt.is_set() && (*reach == Reach::Damaged || !is_late && !is_refused) {
             monitor.event(Event::Current(key.as_str()));
@@ -188,6 +192,16 @@ fn write_side(examiner: &Examiner<'_>, key: &Key, object: &[u8]) -> Result<(), S
     let Some(layout) = examiner.layout(key, size).or_else(usual) else { return Ok(()) };
     let body = file::encode(layout, object);
     client.store_side(key, body.clone())?;
+    if let Some(replica) =
+        client.store().replicas().and_then(|all| all.set().refusing_sides().next()?.store())
+    {
+        return Err(StoreError::Denied {
+            location: replica.location(),
+            key: side::PREFIX.into(),
+            action: "create",
+            said: "".into(),
+        });
+    }
     if client.get_side(key, size)? == Some(body) { Ok(()) } else { Err(does_not_hold(examiner, key)) }
 }
 

@@ -8,6 +8,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -187,6 +188,12 @@ impl Set {
                 // When the time is up, the rest stays in the queue.
                 let Ok(Some(copied)) = tokio::time::timeout(left, copying.join_next()).await else { return };
                 match copied {
+                    // It was not copied, but no backup is to wait for it either.
+                    Ok((key, Ok(_)))
+                        if rank == Rank::Side && member.refuses_sides.load(Ordering::Relaxed) =>
+                    {
+                        self.caught_up(member, &key)
+                    }
                     Ok((key, Ok((bytes, is_compared)))) => {
                         self.caught_up(member, &key);
                         filled.uncompared_objects += u64::from(!is_compared);

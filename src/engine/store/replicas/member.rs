@@ -37,7 +37,7 @@ pub struct Member {
     pub repaired: AtomicU64,
     /// True while the replica is excluded pending its first answer.
     pub is_awaited: AtomicBool,
-    /// Set when the replica refuses a side file, and cleared when that has been reported.
+    /// Set once the replica has refused a side file.
     pub refuses_sides: AtomicBool,
     /// Number of damaged objects this replica has returned.
     damages: AtomicU32,
@@ -207,7 +207,9 @@ impl Member {
                 }
                 health.error = None;
             }
-            Err(error) if is_answer(error) || matches!(error, StoreError::Cold { .. }) => {
+            Err(error)
+                if is_answer(error) || error.is_unreadable() || matches!(error, StoreError::Cold { .. }) =>
+            {
                 health.answered = Some(Instant::now());
                 health.breaker.succeeded();
                 if bytes.is_some() {

@@ -188,9 +188,14 @@ impl Set {
         self.required().count() + 1 - self.quorum()
     }
 
+    /// The replicas that have refused side files.
+    pub fn refusing_sides(&self) -> impl Iterator<Item = &Arc<Member>> {
+        self.members.iter().filter(|one| one.refuses_sides.load(Ordering::Relaxed))
+    }
+
     /// Takes the messages recorded since the last call.
     pub fn take_notes(&self) -> Vec<String> {
-        for member in self.members.iter().filter(|one| one.refuses_sides.swap(false, Ordering::Relaxed)) {
+        for member in self.refusing_sides() {
             self.note(format!(
                 "replica {} refuses parity and spares; {}",
                 member.spec.name,

@@ -63,6 +63,19 @@ impl Sftp {
         filled.map(|()| body.into())
     }
 
+    /// Whether the file at `path` begins with `body`.
+    pub async fn holds(&self, path: &str, body: &[u8]) -> Result<bool, Fault> {
+        let file = self.open(path.to_owned()).await?;
+        for (number, written) in body.chunks(WINDOW_BYTES).enumerate() {
+            let (start, mut read) = ((number * WINDOW_BYTES) as u64, Vec::new());
+            self.fill(&file, start..start + written.len() as u64, &mut read).await?;
+            if read != written {
+                return Ok(false);
+            }
+        }
+        file.close().await.map(|()| true)
+    }
+
     /// Appends the bytes of `range` to `body`, in order, so that what has arrived is a beginning.
     async fn fill(&self, file: &Handle<'_>, range: Range<u64>, body: &mut Vec<u8>) -> Result<(), Fault> {
         // The cast is lossless: no piece is larger than `read_bytes`.

@@ -145,6 +145,10 @@ impl Sftp {
         if !self.fill_file(file.map_err(denied)?, body).await? {
             memory.lacks_sync.store(true, Ordering::Relaxed);
         }
+        // The object that it replaces may still be mendable.
+        if replace && !self.holds(draft, body).await? {
+            return Err(Fault::failed("its disk gives back other bytes than were written"));
+        }
         self.place(draft, &target, replace, &directories).await.map_err(denied)?;
         locked(&memory.durable).insert(folder.to_owned());
         Ok(())

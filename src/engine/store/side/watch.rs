@@ -11,6 +11,8 @@ use crate::store::key::Key;
 pub enum Incident<'a> {
     /// This object is damaged in the store, and was mended in memory. Told once for each.
     Mended(&'a Key),
+    /// A replica had a damaged copy of this object, which was replaced from another.
+    Replaced(&'a Key),
     /// An object is stored, but its side file is not. Told once.
     Unprotected(&'a StoreError),
 }
@@ -33,6 +35,7 @@ pub struct Watch {
 #[derive(Debug, Default)]
 struct Seen {
     mended: BTreeSet<Key>,
+    replaced: BTreeSet<Key>,
     lost: BTreeSet<Key>,
     has_failed: bool,
 }
@@ -59,6 +62,16 @@ impl Watch {
     /// The objects that had to be mended in memory.
     pub fn mended(&self) -> BTreeSet<Key> {
         self.seen().mended.clone()
+    }
+
+    pub(in crate::store) fn note_replaced(&self, key: &Key) {
+        let is_news = self.seen().replaced.insert(key.clone());
+        self.tell(is_news, Incident::Replaced(key));
+    }
+
+    /// The objects of which a replica had a damaged copy.
+    pub fn replaced(&self) -> BTreeSet<Key> {
+        self.seen().replaced.clone()
     }
 
     /// Declares that `key` is missing although nobody has deleted it. Only then does its spare stand in for it:
