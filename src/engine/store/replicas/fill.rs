@@ -203,7 +203,7 @@ impl Set {
                     }
                     Ok((key, Err(error))) => {
                         failed = failed.or((!is_damage(&error)).then_some(rank));
-                        is_down |= member.store().is_none() || !member.admits() && !member.is_misled();
+                        is_down |= !member.takes_part();
                         if filled.failures.len() < FAILURES_MAX {
                             filled.failures.push(format!("{key}: {}", chain(&error)));
                         }

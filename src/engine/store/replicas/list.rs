@@ -54,8 +54,7 @@ impl Set {
         self.await_replicas(demanded).await;
         // Replicas with an open breaker are asked only if the others are too few. A replica that returned
         // damaged data is always asked, because it may hold an object's only copy.
-        let mut go: Vec<bool> =
-            self.members.iter().map(|member| member.admits() || member.is_misled()).collect();
+        let mut go: Vec<bool> = self.members.iter().map(|member| member.takes_part()).collect();
         let reached =
             self.members.iter().zip(&go).filter(|(member, go)| member.is_required() && **go).count();
         if reached < enough {

@@ -144,6 +144,11 @@ impl Member {
         self.store().is_some() && self.health().breaker.admit(self.epoch.elapsed())
     }
 
+    /// Whether to ask it when all replicas are asked. Damaged data alone is no reason to leave it behind.
+    pub fn takes_part(&self) -> bool {
+        self.admits() || self.is_misled()
+    }
+
     pub fn candidate(&self) -> Candidate<'_> {
         let state = self.state();
         let outstanding_bytes = self.outstanding_bytes.load(Ordering::Relaxed);

@@ -31,7 +31,7 @@ impl Set {
         let mut deletes = JoinSet::new();
         let mut late = BTreeSet::new();
         for (at, member) in self.members.iter().enumerate() {
-            if member.admits() || member.is_required() {
+            if member.takes_part() || member.is_required() {
                 let (member, key) = (Arc::clone(member), key.clone());
                 deletes.spawn(async move { (at, member.delete(&key).await) });
                 late.insert(at);

@@ -53,7 +53,7 @@ impl Set {
         for haste in [Some(IMPATIENT), None] {
             why.clear();
             for (at, voter) in voters.iter().enumerate() {
-                if votes[at].is_some() || (haste.is_some() && !voter.admits()) {
+                if votes[at].is_some() || (haste.is_some() && !voter.takes_part()) {
                     continue;
                 }
                 match cast(voter, key, &proposal, haste).await {
@@ -88,7 +88,7 @@ impl Set {
             self.missed(voter, key, Task::Put);
         }
         for mirror in self.members.iter().filter(|member| !member.is_required()) {
-            if !mirror.admits() || !matches!(cast(mirror, key, winner, Some(IMPATIENT)).await, Ok(None)) {
+            if !mirror.takes_part() || !matches!(cast(mirror, key, winner, Some(IMPATIENT)).await, Ok(None)) {
                 self.missed(mirror, key, Task::Put);
             }
         }
@@ -106,7 +106,7 @@ impl Set {
     /// Proposes `body`, which some replica holds, to those that have not voted: its writer may have died
     /// before it reached them. Failures are ignored; the next read shows whether a body is chosen.
     pub async fn finish_vote(&self, key: &Key, body: &Bytes) {
-        for voter in self.required().filter(|voter| voter.admits()) {
+        for voter in self.required().filter(|voter| voter.takes_part()) {
             // Read first, because some stores would overwrite a vote.
             if matches!(read_vote(voter, key, BODY_MAX_BYTES).await, Ok(None)) {
                 drop(cast(voter, key, body, Some(IMPATIENT)).await);
@@ -120,7 +120,7 @@ impl Set {
         let mut votes: Vec<Option<Bytes>> = vec![None; voters.len()];
         let (mut absent, mut failures) = (0, Vec::new());
         // Replicas with an open breaker are asked only if the others are too few.
-        let mut go: Vec<bool> = voters.iter().map(|voter| voter.admits() || voter.is_misled()).collect();
+        let mut go: Vec<bool> = voters.iter().map(|voter| voter.takes_part()).collect();
         if go.iter().filter(|go| **go).count() < self.majority() {
             go.fill(true);
         }

@@ -114,12 +114,12 @@ impl Set {
         }
     }
 
-    /// Which replicas to write to: all but those with an open breaker, unless the quorum needs them.
+    /// Which replicas to write to: all but those whose requests fail, unless the quorum needs them.
     fn writable(&self) -> Vec<bool> {
         let mut go: Vec<bool> = self
             .members
             .iter()
-            .map(|member| member.tails.load(Ordering::SeqCst) < TAILS_MAX && member.admits())
+            .map(|member| member.tails.load(Ordering::SeqCst) < TAILS_MAX && member.takes_part())
             .collect();
         let is_required = |at: &usize| self.members[*at].is_required();
         let reached = (0..go.len()).filter(is_required).filter(|at| go[*at]).count();
