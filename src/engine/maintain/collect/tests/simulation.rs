@@ -33,7 +33,7 @@ use crate::repo::validity::{epoch_store, visible};
 use crate::store::client::Client;
 use crate::store::memory::MemoryStore;
 use crate::store::side::share::Share;
-use crate::store::{BlockingStore as _, Store};
+use crate::store::{BlockingStore as _, Store, side};
 
 /// A rule of the protocol that is left out, to see whether the simulation finds it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -186,6 +186,7 @@ impl Run<'_> {
     }
 
     /// Loses or damages one record after the other, and puts each back some operations later.
+    /// Mostly its spare is lost too, for a spare hides the harm.
     fn harm(&self, dice: &mut Dice) {
         let pause = |operations| {
             let repository = self.process(HARMER, 30, Broken::Nothing);
@@ -199,6 +200,11 @@ impl Run<'_> {
             let body = store.get_now(&key, u64::MAX).unwrap();
             self.world.known().harmed.insert(id);
             self.world.known().away.insert(id);
+            let spare = side::key_of(&key).filter(|_| dice.roll(4) > 0);
+            let spare = spare.and_then(|key| Some((store.get_now(&key, u64::MAX).ok()?, key)));
+            if let Some((_, key)) = &spare {
+                store.delete_now(key).unwrap();
+            }
             if is_lost {
                 store.delete_now(&key).unwrap()
             } else {
@@ -206,6 +212,9 @@ impl Run<'_> {
             }
             pause(1 + dice.roll(40));
             store.overwrite(&key, body);
+            if let Some((body, key)) = spare {
+                store.overwrite(&key, body);
+            }
             self.world.known().away.remove(&id);
         }
     }
