@@ -43,7 +43,7 @@ const INSTALL: &str = "set -e; ln -s /shared/lifeboat /usr/local/bin/ -f; system
 const LIVE: &str = r#"
 set -e; cd /; mkdir -p /etc/lifeboat /srv/{site,mail,app}; cp /shared/lifeboat.toml /etc/lifeboat/
 for file in /srv/{site,mail}/{1..20}; do head -c 50000 /dev/urandom > $file; done
-cp -a /srv /shared/
+mkdir /shared/srv; cp -a /srv/{site,mail} /shared/srv/
 runuser -u postgres -- psql -c "CREATE USER app PASSWORD 'secret'" -c 'CREATE DATABASE shop OWNER app'
 shop='psql -q -v ON_ERROR_STOP=1 postgres://app:secret@127.0.0.1/shop'
 $shop < /shared/shop.sql
