@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::monitor::Interrupt;
+use crate::base::password;
 use crate::repo::remedy::Remedy;
 use crate::text::escape;
 
@@ -87,7 +88,7 @@ impl Failure {
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
         Self {
             kind,
-            message: message.into(),
+            message: password::hidden_in(&message.into()),
             hint: None,
             remedy: None,
             is_broken_pipe: false,
@@ -162,7 +163,7 @@ impl Failure {
 
     /// Prefixes the message with the operation that failed.
     pub fn context(mut self, what: impl std::fmt::Display) -> Self {
-        self.message = format!("{what}: {}", self.message);
+        self.message = format!("{}: {}", password::hidden_in(&what.to_string()), self.message);
         self
     }
 

@@ -240,4 +240,6 @@ fn a_quota_holds_for_all_connections_of_a_host_and_pruning_frees_it() {
         [web1.ask("create", "packs/02/a", &body), web1.ask("create", "packs/02/b", &body)],
         ["ok", "over-quota"]
     );
+    assert_eq!(web1.ask("create", "hosts/web1/a", &body), "ok", "it can still report that");
+    assert_eq!(web1.ask("create", "hosts/web1/b", &noise(1 << 20, 2)), "over-quota");
 }

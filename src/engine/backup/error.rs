@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::base::error_kind::ErrorKind;
+use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::PackName;
 use crate::chunker::ChunkerError;
 use crate::compress::CompressError;
@@ -20,7 +20,7 @@ use crate::sys::lock::LockError;
 /// An error that ends the backup. Data that was already committed is not affected.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    #[error("pack {pack} cannot be stored; no snapshot was made, but the next backup uses what was stored")]
+    #[error("{}; no snapshot was made, but the next backup uses what was stored", chain(source))]
     Pack { pack: PackName, source: StoreError },
     #[error(transparent)]
     Session(#[from] SessionError),

@@ -11,6 +11,7 @@ pub mod limits;
 pub mod moment;
 pub mod monitor;
 pub mod order;
+pub mod password;
 pub mod recycle;
 pub mod role;
 pub mod saved;

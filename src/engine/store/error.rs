@@ -43,6 +43,9 @@ pub enum StoreError {
          free space, for example with `lifeboat forget` and `lifeboat prune`, and run again"
     )]
     Full { location: String, key: String },
+    /// `lifeboat serve` takes no more from this host.
+    #[error("{why} ({location})")]
+    OverQuota { location: String, why: String },
     #[error("{location}: no permission to {action} {key}{}; {}", quoted(said), rights(location))]
     Denied {
         location: String,

@@ -5,6 +5,7 @@ use std::os::unix::ffi::OsStringExt as _;
 use std::path::PathBuf;
 
 use crate::base::hex::percent_decode;
+use crate::base::password;
 use crate::store::error::StoreError;
 use crate::store::foreign;
 use crate::store::s3::options::S3Options;
@@ -29,7 +30,14 @@ pub fn parse(url: &str) -> Result<Place, StoreError> {
             None => foreign::explain(url).map_or(Ok(Place::Directory(PathBuf::from(url))), Err),
         },
     };
-    place.map_err(|why| StoreError::Unsupported { location: url.to_owned(), why })
+    let location = password::hidden(url);
+    match place {
+        // The reason may quote any part of the address.
+        Err(_) if location != url => {
+            parse(&location).and(Err(StoreError::Unsupported { location, why: "it holds a password".into() }))
+        }
+        place => place.map_err(|why| StoreError::Unsupported { location, why }),
+    }
 }
 
 /// Whether two addresses evidently name the same store.

@@ -11,18 +11,7 @@ use crate::base::time::Timestamp;
 
 /// Bytes in at most four digits: `0 B`, `1023 B`, `1.5 KiB`, `12.3 GiB`, `117 GiB`.
 pub fn size(bytes: u64) -> String {
-    const UNITS: [&str; 6] = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
-    if bytes < 1024 {
-        return format!("{bytes} B");
-    }
-    let mut value = bytes as f64 / 1024.0;
-    let mut unit = 0;
-    // A value that would be rounded up to 1024 uses the next unit.
-    while value >= 1023.5 && unit + 1 < UNITS.len() {
-        value /= 1024.0;
-        unit += 1;
-    }
-    if value < 99.95 { format!("{value:.1} {}", UNITS[unit]) } else { format!("{value:.0} {}", UNITS[unit]) }
+    crate::base::size::shown(bytes)
 }
 
 /// A number with thousands separators: `1,234,567`.

@@ -9,13 +9,17 @@ use std::io::{self, BufRead as _, BufReader, Seek as _};
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
+use crate::base::size;
 use crate::store::BlockingStore;
 use crate::store::error::StoreError;
 use crate::store::key::{Key, RESERVED_SEGMENT};
+use crate::store::kind::ObjectKind;
 use crate::store::ssh::fault::Fault;
 
 /// Objects are charged in whole blocks, so that empty ones cannot use up the disk's inodes.
 const BLOCK_BYTES: u64 = 4096;
+/// Room beyond the quota for the statements in which a host reports that its backups fail.
+const STATEMENTS_BYTES: u64 = 1 << 20;
 /// The first line has twenty digits.
 const HEAD_BYTES: u64 = 21;
 
@@ -44,15 +48,18 @@ impl Quota {
             return write();
         }
         let charge = bytes.max(1).next_multiple_of(BLOCK_BYTES);
+        let limit =
+            self.bytes.saturating_add(if key.kind() == ObjectKind::HostNote { STATEMENTS_BYTES } else { 0 });
         let mut used = match total(&ledger) {
-            Some(used) if used.saturating_add(charge) <= self.bytes => used,
+            Some(used) if used.saturating_add(charge) <= limit => used,
             _ => recount(&ledger, store).map_err(failed)?,
         };
-        if used.saturating_add(charge) > self.bytes {
-            let Quota { host, bytes } = self;
+        if used.saturating_add(charge) > limit {
+            let (host, quota) = (&self.host, size::shown(self.bytes));
+            let lacking = size::shown(used.saturating_add(charge) - self.bytes);
             return Err(Fault::OverQuota {
                 why: format!(
-                    "{host} has {used} of its {bytes} bytes here, and needs {charge} more; forget and prune its \
+                    "{host} is over its quota of {quota}, and needs at least {lacking} more; forget and prune its \
                      snapshots, or raise --quota in authorized_keys"
                 ),
             });

@@ -5,9 +5,11 @@
 //! that finds its name taken tries out which kind this server is. Requests that need not wait for each other
 //! are sent together: a create takes three round trips, a read two.
 
+mod channel;
 mod read;
 mod session;
 mod upkeep;
+mod wire;
 mod write;
 
 use std::ops::Range;
@@ -41,7 +43,7 @@ impl SftpStore {
     /// The names in the store's directory, whether they are objects or not.
     pub fn top_names(&self) -> StoreFuture<'_, Vec<String>> {
         Box::pin(self.pool.run((Action::List, "its directory"), 0, |sftp| async move {
-            Ok(sftp.entries("").await?.into_iter().map(|entry| entry.filename).collect())
+            Ok(sftp.entries("").await?.into_iter().map(|entry| entry.name).collect())
         }))
     }
 

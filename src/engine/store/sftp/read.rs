@@ -5,21 +5,19 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use russh_sftp::protocol::{File, FileAttributes, FileType, StatusCode};
 use tokio::task::JoinSet;
 
 use crate::base::time::Timestamp;
 use crate::store::ObjectMeta;
 use crate::store::key::{Key, is_litter_folder};
 use crate::store::sftp::session::{Handle, Sftp, WINDOW_BYTES, if_possible, send, status_of};
+use crate::store::sftp::wire::{Attributes, FileType, FolderEntry, Request, StatusCode, Verb};
 use crate::store::ssh::fault::Fault;
 
 /// The most memory that is set aside on the server's word alone.
 const RESERVED_MAX_BYTES: u64 = 64 << 20;
 /// A reply holds about a hundred entries; this many are asked for at once, at first and at most.
 const PAGES: (usize, usize) = (2, 64);
-/// The bits of a mode that give the kind of a file.
-const KIND_BITS: u32 = 0o170_000;
 
 pub enum Part {
     Whole { max_bytes: u64 },
@@ -28,7 +26,7 @@ pub enum Part {
 
 impl Sftp {
     pub async fn stat(&self, key: &Key) -> Result<ObjectMeta, Fault> {
-        meta(key, &self.raw.lstat(self.path(key.as_str())).await?.attrs)
+        meta(key, &self.raw.lstat(self.path(key.as_str())).await?)
     }
 
     pub async fn read(&self, key: &Key, part: Part) -> Result<Bytes, Fault> {
@@ -54,7 +52,7 @@ impl Sftp {
         if let Err(Fault::Lost { why, .. }) = filled {
             return Err(Fault::Lost { why, received: body.into(), announced_bytes });
         }
-        if if_possible(checking.await)?.and_then(|open| open.attrs.size).is_some_and(|open| open != size) {
+        if if_possible(checking.await)?.and_then(|open| open.size).is_some_and(|open| open != size) {
             return Err(Fault::Failed {
                 why: "it was replaced while it was opened".into(),
                 is_transient: true,
@@ -97,11 +95,11 @@ impl Sftp {
                 Err(error) if status_of(&error) == Some(StatusCode::Failure) => {
                     return Err(Fault::Unreadable);
                 }
-                answer => answer?.data,
+                answer => answer?,
             };
             let length = data.len() as u64;
             if length == 0 || length > to - at {
-                return Err(Fault::lost("the server answered a read with other bytes than were asked for"));
+                return Err(Fault::Garbled);
             }
             body.extend_from_slice(&data);
             if at + length < to {
@@ -111,12 +109,12 @@ impl Sftp {
     }
 
     /// The entries of a folder; none if there is no such folder.
-    pub async fn entries(&self, folder: &str) -> Result<Vec<File>, Fault> {
+    pub async fn entries(&self, folder: &str) -> Result<Vec<FolderEntry>, Fault> {
         match self.read_folder(folder).await {
             // A link that leads nowhere is no empty folder.
             Err(Fault::NotFound) if !folder.is_empty() => {
                 match if_possible(self.raw.lstat(self.path(folder)).await)? {
-                    Some(found) if found.attrs.file_type().is_symlink() => Err(link(folder)),
+                    Some(found) if found.file_type() == FileType::Symlink => Err(link(folder)),
                     _ => Ok(Vec::new()),
                 }
             }
@@ -133,7 +131,7 @@ impl Sftp {
             // Servers differ in what they answer for a file.
             Err(fault @ Fault::Failed { .. }) => {
                 let found = if_possible(self.raw.lstat(self.path(folder)).await)?;
-                if found.is_some_and(|found| found.attrs.file_type().is_file()) {
+                if found.is_some_and(|found| found.file_type() == FileType::File) {
                     Ok(Vec::new())
                 } else {
                     Err(fault)
@@ -143,19 +141,23 @@ impl Sftp {
         }
     }
 
-    async fn read_folder(&self, folder: &str) -> Result<Vec<File>, Fault> {
+    async fn read_folder(&self, folder: &str) -> Result<Vec<FolderEntry>, Fault> {
         let _permit = self.permit(1).await?;
-        let directory = Handle::new(&self.raw, self.raw.opendir(self.path(folder)).await?.handle)?;
+        let directory =
+            Handle::open(&self.raw, Request::new(Verb::OpenDir).string(self.path(folder))).await?;
         let (mut entries, mut pages, mut is_complete) = (Vec::new(), PAGES.0, false);
         while !is_complete {
             let asked: Vec<_> = (0..pages).map(|_| send(self.raw.readdir(directory.name()))).collect();
             for page in asked {
                 match page.await {
-                    Ok(page) => entries.extend(page.files),
+                    Ok(page) => entries.extend(page),
                     Err(error) if status_of(&error) == Some(StatusCode::Eof) => is_complete = true,
                     Err(error) if is_complete && status_of(&error).is_some() => {}
-                    // The folder exists, so "no such file" must not pass for an empty one.
+                    // AsyncSSH opens any path. If the folder exists, "no such file" must not pass for an empty one.
                     Err(error) if status_of(&error) == Some(StatusCode::NoSuchFile) => {
+                        if self.raw.stat(self.path(folder)).await?.file_type() == FileType::File {
+                            return Err(Fault::NotFound);
+                        }
                         return Err(Fault::Failed {
                             why: "its listing broke off".into(),
                             is_transient: true,
@@ -166,7 +168,7 @@ impl Sftp {
             }
             pages = (pages * 4).min(PAGES.1);
         }
-        entries.retain(|entry: &File| !matches!(entry.filename.as_str(), "." | ".."));
+        entries.retain(|entry: &FolderEntry| !matches!(entry.name.as_str(), "." | ".."));
         Ok(entries)
     }
 }
@@ -176,13 +178,12 @@ fn link(key: &str) -> Fault {
 }
 
 /// Only regular files are objects.
-fn meta(key: &Key, attributes: &FileAttributes) -> Result<ObjectMeta, Fault> {
-    let has_kind = attributes.permissions.is_some_and(|mode| mode & KIND_BITS != 0);
+fn meta(key: &Key, attributes: &Attributes) -> Result<ObjectMeta, Fault> {
     let modified = attributes.mtime.map(|seconds| Timestamp { seconds: seconds.into(), nanos: 0 });
     match (attributes.file_type(), attributes.size) {
         (FileType::File, Some(size)) => Ok(ObjectMeta { key: key.clone(), size, modified }),
         (FileType::Dir, _) => Err(Fault::NotFound),
-        (FileType::Symlink | FileType::Other, _) if has_kind => Err(Fault::NotAFile),
+        (FileType::Symlink | FileType::Other, _) => Err(Fault::NotAFile),
         _ => Err(Fault::Invalid { why: "the server does not give the kind and size of its files".into() }),
     }
 }
@@ -201,7 +202,7 @@ pub async fn list(sftp: Arc<Sftp>, prefix: &str) -> Result<Vec<ObjectMeta>, Faul
         }
         let Some(read) = reading.join_next().await else { break };
         let (folder, entries) = read.map_err(|_| Fault::lost("the listing was cut short"))??;
-        for File { filename: name, attrs, .. } in entries {
+        for FolderEntry { name, attributes: attrs } in entries {
             let Some(key) = Key::new(format!("{folder}{name}")).ok().filter(|_| !name.contains('/')) else {
                 continue;
             };
@@ -214,8 +215,8 @@ pub async fn list(sftp: Arc<Sftp>, prefix: &str) -> Result<Vec<ObjectMeta>, Faul
                 // As in a local directory.
                 Err(Fault::NotAFile) if key.is_in_repository() && !key.is_litter() => {
                     let target = if_possible(sftp.raw.stat(sftp.path(key.as_str())).await)?;
-                    if attrs.file_type().is_symlink()
-                        && !target.is_some_and(|it| it.attrs.file_type().is_file())
+                    if attrs.file_type() == FileType::Symlink
+                        && !target.is_some_and(|it| it.file_type() == FileType::File)
                     {
                         return Err(link(key.as_str()));
                     }

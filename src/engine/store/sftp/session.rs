@@ -3,29 +3,33 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
-use russh_sftp::client::error::Error;
-use russh_sftp::client::{Config, RawSftpSession};
-use russh_sftp::extensions::{FSYNC, LIMITS, STATVFS};
-use russh_sftp::protocol::{FileAttributes, OpenFlags, StatusCode};
+use bytes::Bytes;
 use tokio::process::{ChildStdin, ChildStdout};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use crate::store::sftp::channel::{Channel, SftpError};
+use crate::store::sftp::wire::{FileType, Request, StatusCode, Verb};
 use crate::store::ssh::address::SshAddress;
 use crate::store::ssh::fault::Fault;
 use crate::store::ssh::pool::Session;
 
 pub const POSIX_RENAME: &str = "posix-rename@openssh.com";
+pub const STATVFS: &str = "statvfs@openssh.com";
+const FSYNC: &str = "fsync@openssh.com";
+const LIMITS: &str = "limits@openssh.com";
+const FOR_READING: u32 = 0x01;
+/// Write, create and truncate.
+const FOR_WRITING: u32 = 0x02 | 0x08 | 0x10;
 /// How much of one transfer is requested ahead: twice what an SSH channel carries in a round trip.
 pub const WINDOW_BYTES: usize = 4 << 20;
 /// The size of reads and writes that every server takes.
 const PIECE_MIN_BYTES: u64 = 32 << 10;
 const PIECE_MAX_BYTES: u64 = 252 << 10;
-const PACKET_MAX_BYTES: u32 = 1 << 20;
-/// The protocol crate keeps handles as UTF-8 text, and OpenSSH's are binary numbers: they must stay below 128.
+/// Servers limit the open files of a session.
 const HANDLES_MAX: usize = 100;
 
 pub struct Sftp {
-    pub raw: RawSftpSession,
+    pub raw: Channel,
     root: String,
     pub read_bytes: usize,
     pub write_bytes: usize,
@@ -51,19 +55,16 @@ pub fn send<'a, T: Send + 'a>(request: impl Future<Output = T> + Send + 'a) -> S
 
 /// An open file or directory, which is closed when this is dropped.
 pub struct Handle<'a> {
-    raw: &'a RawSftpSession,
-    name: Option<String>,
+    raw: &'a Channel,
+    name: Option<Bytes>,
 }
 
 impl<'a> Handle<'a> {
-    pub fn new(raw: &'a RawSftpSession, name: String) -> Result<Self, Fault> {
-        if name.contains(char::REPLACEMENT_CHARACTER) {
-            return Err(Fault::lost("the server's handles are not text"));
-        }
-        Ok(Self { raw, name: Some(name) })
+    pub async fn open(raw: &'a Channel, request: Request) -> Result<Self, Fault> {
+        Ok(Self { raw, name: Some(raw.handle(request).await?) })
     }
 
-    pub fn name(&self) -> String {
+    pub fn name(&self) -> Bytes {
         self.name.clone().unwrap_or_default()
     }
 
@@ -83,30 +84,32 @@ impl Drop for Handle<'_> {
     }
 }
 
-pub fn status_of(error: &Error) -> Option<StatusCode> {
+pub fn status_of(error: &SftpError) -> Option<StatusCode> {
     match error {
-        Error::Status(status) => Some(status.status_code),
+        SftpError::Status(code, _) => Some(*code),
         _ => None,
     }
 }
 
-impl From<Error> for Fault {
-    fn from(error: Error) -> Self {
-        let Error::Status(status) = error else { return Fault::lost("the SFTP session has ended") };
-        match status.status_code {
-            StatusCode::NoSuchFile => Fault::NotFound,
-            StatusCode::PermissionDenied => Fault::Denied { why: String::new() },
-            StatusCode::NoConnection | StatusCode::ConnectionLost => Fault::lost(status.error_message),
-            code if status.error_message.is_empty() => Fault::failed(code.to_string()),
-            _ => Fault::failed(status.error_message),
+impl From<SftpError> for Fault {
+    fn from(error: SftpError) -> Self {
+        match error {
+            SftpError::Ended => Fault::lost("the SFTP session has ended"),
+            SftpError::Garbled => Fault::Garbled,
+            SftpError::Status(StatusCode::NoSuchFile, _) => Fault::NotFound,
+            SftpError::Status(StatusCode::PermissionDenied, _) => Fault::Denied { why: String::new() },
+            SftpError::Status(StatusCode::ReadOnly, _) => Fault::ReadOnly,
+            SftpError::Status(StatusCode::Full, _) => Fault::Full,
+            SftpError::Status(StatusCode::ConnectionLost, message) => Fault::lost(message),
+            SftpError::Status(_, message) => Fault::failed(message),
         }
     }
 }
 
-/// `None` if the server refused the request; only a lost connection is an error.
+/// `None` if the server refused the request; only a connection that is lost or garbled is an error.
 pub fn if_possible<T>(answer: Result<T, impl Into<Fault>>) -> Result<Option<T>, Fault> {
     match answer.map_err(Into::<Fault>::into) {
-        Err(fault) if fault.is_lost() => Err(fault),
+        Err(fault) if fault.is_lost() || fault == Fault::Garbled => Err(fault),
         answer => Ok(answer.ok()),
     }
 }
@@ -118,15 +121,14 @@ impl Session for Sftp {
         address: &SshAddress,
         create: bool,
     ) -> Result<Self, Fault> {
-        // Time limits are `remote`'s business.
-        let config =
-            Config { max_packet_len: PACKET_MAX_BYTES, request_timeout_secs: u64::MAX, ..Config::default() };
-        let raw = RawSftpSession::new_with_config(tokio::io::join(input, output), config);
-        let version = raw.init().await.map_err(|_| Fault::lost("the server did not answer in SFTP"))?;
-        let has = |extension: &str| version.extensions.contains_key(extension);
+        let (raw, extensions) = Channel::begin(input, output)
+            .await
+            .map_err(|_| Fault::lost("the server did not answer in SFTP"))?;
+        let has = |extension: &str| extensions.iter().any(|name| name == extension);
         let (limits, root) = {
             let looking = send(raw.stat(address.path.clone()));
-            let limits = if has(LIMITS) { if_possible(raw.limits().await)? } else { None };
+            let asking = raw.numbers(Request::new(Verb::Extended).string(LIMITS));
+            let limits = if has(LIMITS) { if_possible(asking.await)? } else { None };
             (limits, looking.await.map_err(Fault::from))
         };
         let piece = |limit: Option<u64>| {
@@ -135,8 +137,8 @@ impl Session for Sftp {
         };
         let mut sftp = Self {
             root: address.path.clone(),
-            read_bytes: piece(limits.as_ref().map(|limits| limits.max_read_len)),
-            write_bytes: piece(limits.as_ref().map(|limits| limits.max_write_len)),
+            read_bytes: piece(limits.map(|[_, read, _]| read)),
+            write_bytes: piece(limits.map(|[_, _, write]| write)),
             can_sync: has(FSYNC),
             can_replace: has(POSIX_RENAME),
             can_measure: has(STATVFS),
@@ -145,8 +147,8 @@ impl Session for Sftp {
             raw,
         };
         match root {
-            Ok(root) if root.attrs.file_type().is_file() => return Err(Fault::NoStore),
-            Ok(root) => sftp.is_shared = root.attrs.permissions().group_write,
+            Ok(root) if root.file_type() == FileType::File => return Err(Fault::NoStore),
+            Ok(root) => sftp.is_shared = root.mode & 0o020 != 0,
             Err(Fault::NotFound) if create => sftp.make_root().await?,
             Err(Fault::NotFound) => return Err(Fault::NoStore),
             Err(fault) => return Err(fault),
@@ -171,25 +173,22 @@ impl Sftp {
     }
 
     /// A new entry's mode is given when it is made, because some servers refuse to change it.
-    fn attributes(&self, mode: u32) -> FileAttributes {
-        let mode = if self.is_shared { mode | (mode >> 3) } else { mode };
-        FileAttributes { permissions: Some(mode), ..FileAttributes::default() }
+    fn mode(&self, mode: u32) -> Option<u32> {
+        Some(if self.is_shared { mode | (mode >> 3) } else { mode })
     }
 
     pub async fn open(&self, path: String) -> Result<Handle<'_>, Fault> {
-        let opened = self.raw.open(path, OpenFlags::READ, FileAttributes::default()).await?;
-        Handle::new(&self.raw, opened.handle)
+        Handle::open(&self.raw, Request::new(Verb::Open).string(path).number(FOR_READING).mode(None)).await
     }
 
     /// Opens an empty file for writing.
     pub async fn open_new(&self, path: String) -> Result<Handle<'_>, Fault> {
-        let flags = OpenFlags::WRITE | OpenFlags::CREATE | OpenFlags::TRUNCATE;
-        Handle::new(&self.raw, self.raw.open(path, flags, self.attributes(0o600)).await?.handle)
+        let request = Request::new(Verb::Open).string(path).number(FOR_WRITING).mode(self.mode(0o600));
+        Handle::open(&self.raw, request).await
     }
 
     pub async fn make_folder(&self, path: String) -> Result<(), Fault> {
-        self.raw.mkdir(path, self.attributes(0o700)).await?;
-        Ok(())
+        Ok(self.raw.order(Request::new(Verb::MakeDir).string(path).mode(self.mode(0o700))).await?)
     }
 
     /// Opens a directory like a file, which is how OpenSSH can sync it; `None` where that is impossible.
@@ -198,14 +197,14 @@ impl Sftp {
     }
 
     /// Writes an open file or directory to the server's disk; `false` if the server cannot do that.
-    pub async fn sync(&self, handle: String) -> Result<bool, Fault> {
+    pub async fn sync(&self, handle: Bytes) -> Result<bool, Fault> {
         if !self.can_sync {
             return Ok(false);
         }
         // OpenSSH reports EINVAL as a bad message, and a request that its options forbid as denied.
-        let unable = [StatusCode::OpUnsupported, StatusCode::BadMessage, StatusCode::PermissionDenied];
-        match self.raw.fsync(handle).await {
-            Ok(_) => Ok(true),
+        let unable = [StatusCode::Unsupported, StatusCode::BadMessage, StatusCode::PermissionDenied];
+        match self.raw.order(Request::new(Verb::Extended).string(FSYNC).string(handle)).await {
+            Ok(()) => Ok(true),
             Err(error) if status_of(&error).is_some_and(|code| unable.contains(&code)) => Ok(false),
             Err(error) => Err(error.into()),
         }

@@ -6,7 +6,8 @@ use crate::base::time::Clock as _;
 use crate::store::directory::ABANDONED_AFTER;
 use crate::store::key::RESERVED_SEGMENT;
 use crate::store::reserve;
-use crate::store::sftp::session::{Sftp, if_possible, send};
+use crate::store::sftp::session::{STATVFS, Sftp, if_possible, send};
+use crate::store::sftp::wire::{Request, Verb};
 use crate::store::sftp::write::DRAFT;
 use crate::store::ssh::fault::Fault;
 use crate::sys::clock::SystemClock;
@@ -23,11 +24,12 @@ impl Sftp {
         let abandoned = SystemClock.now().minus(ABANDONED_AFTER).seconds;
         let mut has_reserve = false;
         for entry in entries {
-            let is_old = entry.attrs.mtime.is_some_and(|seconds| i64::from(seconds) < abandoned);
-            if is_old && entry.filename.starts_with(DRAFT) && !entry.filename.contains('/') {
-                drop(send(self.raw.remove(self.in_tmp(&entry.filename))));
+            let is_old = entry.attributes.mtime.is_some_and(|seconds| i64::from(seconds) < abandoned);
+            if is_old && entry.name.starts_with(DRAFT) && !entry.name.contains('/') {
+                drop(send(self.raw.remove(self.in_tmp(&entry.name))));
             }
-            has_reserve |= entry.filename == reserve::NAME && entry.attrs.len() >= reserve::BYTES as u64;
+            has_reserve |=
+                entry.name == reserve::NAME && entry.attributes.size >= Some(reserve::BYTES as u64);
         }
         if needs_reserve && !has_reserve {
             // Random, because some file systems allocate no space for zeros.
@@ -62,13 +64,15 @@ impl Sftp {
     /// The fault for a write of `bytes` that failed with `why`. The protocol has no status for a full disk.
     pub async fn explain_failure(&self, why: &str, bytes: u64) -> Fault {
         const READ_ONLY: u64 = 1;
-        let disk = if self.can_measure { self.raw.statvfs(self.path("")).await.ok() } else { None };
+        let asking =
+            self.raw.numbers::<10>(Request::new(Verb::Extended).string(STATVFS).string(self.path("")));
+        let disk = if self.can_measure { asking.await.ok() } else { None };
         // Other uploads have failed too, and their drafts are gone again.
         let needed_bytes = bytes.saturating_mul(8).saturating_add(reserve::BYTES as u64);
         match disk {
-            Some(disk) if disk.flags & READ_ONLY != 0 => Fault::ReadOnly,
-            Some(disk)
-                if disk.blocks > 0 && disk.blocks_avail.saturating_mul(disk.fragment_size) < needed_bytes =>
+            Some([.., flags]) if flags & READ_ONLY != 0 => Fault::ReadOnly,
+            Some([_, block_bytes, 1..=u64::MAX, _, free_blocks, ..])
+                if free_blocks.saturating_mul(block_bytes) < needed_bytes =>
             {
                 Fault::Full
             }

@@ -8,13 +8,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use ring::rand::{SecureRandom as _, SystemRandom};
-use russh_sftp::client::error::Error;
-use russh_sftp::protocol::{Packet, StatusCode};
 
 use crate::base::hex;
 use crate::store::key::{Key, RESERVED_SEGMENT};
 use crate::store::reserve;
 use crate::store::sftp::session::{Handle, POSIX_RENAME, Sftp, WINDOW_BYTES, if_possible, send};
+use crate::store::sftp::wire::{Request, Verb};
 use crate::store::ssh::fault::Fault;
 
 /// File name prefix of unfinished writes, as in a local directory.
@@ -78,7 +77,7 @@ impl Sftp {
                 locked(&writing.memory.durable).clear();
                 self.write_once(writing).await
             }
-            Err(Fault::Failed { .. }) if reserve::is_for(writing.key) => {
+            Err(Fault::Failed { .. } | Fault::Full) if reserve::is_for(writing.key) => {
                 self.release_reserve().await?;
                 self.write_once(writing).await
             }
@@ -158,7 +157,7 @@ impl Sftp {
     pub async fn fill_file(&self, file: Handle<'_>, body: &[u8]) -> Result<bool, Fault> {
         let (mut pending, mut offset) = (VecDeque::new(), 0);
         for piece in body.chunks(self.write_bytes) {
-            pending.push_back(send(self.raw.write(file.name(), offset, piece.to_vec())));
+            pending.push_back(send(self.raw.write(file.name(), offset, piece)));
             offset += piece.len() as u64;
             if pending.len() * self.write_bytes > WINDOW_BYTES
                 && let Some(oldest) = pending.pop_front()
@@ -198,16 +197,12 @@ impl Sftp {
     }
 
     pub async fn rename(&self, from: &str, to: &str, replace: bool) -> Result<(), Fault> {
-        if !replace {
-            self.raw.rename(from, to).await?;
-            return Ok(());
-        }
-        let string = |text: &str| [&(text.len() as u32).to_be_bytes()[..], text.as_bytes()].concat();
-        match self.raw.extended(POSIX_RENAME, [string(from), string(to)].concat()).await? {
-            Packet::Status(status) if status.status_code == StatusCode::Ok => Ok(()),
-            Packet::Status(status) => Err(Error::Status(status).into()),
-            _ => Err(Error::UnexpectedPacket.into()),
-        }
+        let request = if replace {
+            Request::new(Verb::Extended).string(POSIX_RENAME)
+        } else {
+            Request::new(Verb::Rename)
+        };
+        Ok(self.raw.order(request.string(from).string(to)).await?)
     }
 
     async fn sync_all(&self, directories: &[Handle<'_>]) -> Result<(), Fault> {

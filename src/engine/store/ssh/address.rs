@@ -9,6 +9,7 @@ use crate::base::hex::percent_decode;
 /// Hosted storage allows about ten connections for an account, and a second command may be running.
 const CONNECTIONS: usize = 5;
 const CONNECTIONS_MAX: usize = 32;
+const NO_PASSWORD: &str = "an address holds no password; log in with a key";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
@@ -54,7 +55,7 @@ impl SshAddress {
     fn new(protocol: Protocol, machine: &str, path: &str) -> Result<Self, String> {
         let (user, server) = machine.rsplit_once('@').map_or((None, machine), |(user, at)| (Some(user), at));
         if user.is_some_and(|user| user.contains(':')) {
-            return Err("an address holds no password; log in with a key".into());
+            return Err(NO_PASSWORD.into());
         }
         let user = user.map(decode).transpose()?;
         let (host, port) = split_host(server);
@@ -163,6 +164,10 @@ fn split_short(rest: &str) -> Result<(&str, String), String> {
     let from = rest.split('/').next().and_then(|first| first.find(']')).unwrap_or(0);
     let at = from + rest[from..].find(':').ok_or("write sftp://USER@HOST/PATH, or sftp:USER@HOST:PATH")?;
     let path = &rest[at + 1..];
+    let server = path.split('/').next().and_then(|first| first.rsplit_once('@'));
+    if !rest[..at].contains('@') && server.is_some_and(|(_, server)| server.contains(':')) {
+        return Err(NO_PASSWORD.into());
+    }
     let in_home = path.strip_prefix('~').filter(|below| below.is_empty() || below.starts_with('/'));
     Ok((&rest[..at], in_home.map_or_else(|| path.to_owned(), |below| format!(".{below}"))))
 }

@@ -3,8 +3,11 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use zeroize::Zeroizing;
+
 use crate::store::ssh::SshTuning;
 use crate::store::ssh::address::{Protocol, SshAddress};
+use crate::sys::file::read_bounded;
 use crate::sys::quote;
 
 pub const PROGRAM: &str = "ssh";
@@ -23,6 +26,11 @@ const SETTINGS: &[&str] = &[
     "ServerAliveInterval=15",
     "ServerAliveCountMax=4",
 ];
+
+/// Settings for a login that asks nobody. It offers its connection to no others, because ssh fails if it cannot
+/// make the socket for that, and a scheduled run's home is read-only.
+const UNATTENDED: &[&str] = &["BatchMode=yes", "ControlMaster=no"];
+const KEY_MAX_BYTES: u64 = 1 << 16;
 
 /// The ssh configuration that `kit open` writes for the machine of `address`. It includes the user's own,
 /// and adds what that lacks.
@@ -53,6 +61,14 @@ pub fn login_options(address: &SshAddress, tuning: &SshTuning) -> Vec<OsString> 
     if let Some(identity) = &address.identity {
         set(format!("IdentityFile={}", quoted(identity)));
         set("IdentitiesOnly=yes".into());
+        // A shared connection has logged in with any key, and ssh offers an agent's keys first. A machine that was
+        // recovered lacks the file, and logs in as it can.
+        if let Some(Ok(key)) = identity.is_file().then(|| read_bounded(identity, KEY_MAX_BYTES)) {
+            set("ControlPath=none".into());
+            if needs_no_agent(&Zeroizing::new(key)) {
+                set("IdentityAgent=none".into());
+            }
+        }
     }
     if let Some(known_hosts) = &address.known_hosts {
         set(format!("UserKnownHostsFile={}", quoted(known_hosts)));
@@ -62,10 +78,20 @@ pub fn login_options(address: &SshAddress, tuning: &SshTuning) -> Vec<OsString> 
     words
 }
 
+/// Whether `file` is a private key without a passphrase.
+fn needs_no_agent(file: &[u8]) -> bool {
+    let text = str::from_utf8(file).unwrap_or_default();
+    match text.split_once("BEGIN OPENSSH PRIVATE KEY-----") {
+        // "openssh-key-v1" and the cipher "none", in Base64.
+        Some((_, key)) => key.trim_start().starts_with("b3BlbnNzaC1rZXktdjEAAAAABG5vbmU"),
+        None => text.contains("PRIVATE KEY") && !text.contains("ENCRYPTED"),
+    }
+}
+
 /// The arguments that open a channel to the store.
 pub fn arguments(address: &SshAddress, tuning: &SshTuning, may_prompt: bool) -> Vec<OsString> {
     let mut words = login_options(address, tuning);
-    let batch = (!may_prompt).then_some(&"BatchMode=yes");
+    let batch = if may_prompt { &[] } else { UNATTENDED };
     words.extend(SETTINGS.iter().chain(batch).flat_map(|setting| ["-o".into(), (*setting).into()]));
     let host = address.host.as_str();
     match address.protocol {

@@ -50,6 +50,9 @@ pub enum Fault {
         why: String,
         is_transient: bool,
     },
+    /// The server breaks its protocol. SSH delivers bytes unchanged, so asking again would not help.
+    #[serde(skip)]
+    Garbled,
     /// ssh could not log in, and would fare no better at once.
     #[serde(skip)]
     Login {
@@ -112,7 +115,7 @@ impl Fault {
             }
             Fault::ReadOnly => StoreError::ReadOnly { location, key },
             Fault::Full => StoreError::Full { location, key },
-            Fault::OverQuota { why } => service(location, key, "over quota", &why, false),
+            Fault::OverQuota { why } => StoreError::OverQuota { location, why: harmless(&why) },
             Fault::NotAFile => StoreError::Refused { location, key, why: "it is not a regular file" },
             Fault::Unreadable => StoreError::Io { location, key, action, source: Errno::IO.into() },
             Fault::NoStore => StoreError::NoStore { location },
@@ -120,6 +123,7 @@ impl Fault {
             Fault::Failed { why, is_transient } => {
                 service(location, key, "with an error", &why, is_transient)
             }
+            Fault::Garbled => service(location, key, "with a malformed reply", "it is not valid SFTP", false),
             Fault::Login { why } => StoreError::Credentials { location, why: harmless(&why) },
             Fault::Unreachable { cause, why } => broken(location, key, cause, &why),
             Fault::Lost { why, received, announced_bytes } => {

@@ -192,6 +192,7 @@ impl<S: Session> Pool<S> {
         if result.is_ok() {
             self.fastest_micros.fetch_min(began.elapsed().as_micros() as u64, Ordering::Relaxed);
         }
+        link.is_retired.fetch_or(matches!(result, Err(Fault::Garbled)), Ordering::Relaxed);
         if let Err(Fault::Lost { why, .. }) = &mut result {
             link.is_retired.store(true, Ordering::Relaxed);
             let explained = link.process.explain_loss(why).await;

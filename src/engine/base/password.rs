@@ -1,0 +1,54 @@
+//! Keeps a password that was written into an address, `SCHEME://USER:PASSWORD@HOST`, out of messages.
+
+use std::ops::Range;
+
+/// `address` with `***` for its password, which may contain anything.
+pub fn hidden(address: &str) -> String {
+    let mut address = address.to_owned();
+    if let Some(password) = find(&address) {
+        address.replace_range(password, "***");
+    }
+    address
+}
+
+/// `text` without the passwords of the addresses in it.
+pub fn hidden_in(text: &str) -> String {
+    text.split_inclusive(char::is_whitespace).map(hidden).collect()
+}
+
+fn find(address: &str) -> Option<Range<usize>> {
+    let end = address.rfind('@')?;
+    let (before, server) = address.split_at(end);
+    let mut starts = before.match_indices("://").chain(before.match_indices("sftp:"));
+    starts.find_map(|(at, scheme)| {
+        let (user, password) = before[at + scheme.len()..].split_once(':')?;
+        let is_place = if scheme == "sftp:" {
+            // restic writes `sftp:USER@HOST:PATH`.
+            user.contains('@') || password.contains('/') || !server.split('/').next()?.contains(':')
+        } else {
+            password
+                .split_once(['/', '?', '&'])
+                .is_some_and(|(port, _)| port.is_empty() || port.parse::<u16>().is_ok())
+        };
+        (!is_place && !user.contains(['/', '?', '['])).then(|| end - password.len()..end)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn passwords_are_hidden_and_ports_and_paths_are_not() {
+        for form in ["sftp://me:X@nas/r", "rest:https://a@b.org:X@h:8000/", "s3://b?endpoint=http://id:X@h"] {
+            for password in ["secret", "1234", "a@b/c?d:e f"] {
+                assert_eq!(hidden(&form.replace('X', password)), form.replace('X', "***"));
+            }
+        }
+        assert_eq!(hidden_in("url = 'sftp:me:pw@nas:/r' # a@b"), "url = 'sftp:me:***@nas:/r' # a@b");
+        for plain in ["sftp://me@nas:22/@home", "sftp:nas:@r", "sftp:me@nas:a@b:c", "ssh://[::1]/@", "/a:b@c"]
+        {
+            assert_eq!(hidden(plain), plain);
+        }
+    }
+}
