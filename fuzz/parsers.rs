@@ -4,6 +4,8 @@
 //! panics if a promise is broken, and says whether the input was accepted. The fuzz targets call these
 //! functions, and so does tests/suite/hostile_input.rs.
 
+pub mod imports;
+
 use std::collections::HashSet;
 use std::convert::Infallible;
 use std::fmt::Debug;

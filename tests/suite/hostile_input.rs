@@ -69,3 +69,10 @@ fn requests_to_serve() {
 fn side_files() {
     try_seeds("side", parsers::side);
 }
+
+#[test]
+fn files_of_other_programs() {
+    try_seeds("tar", parsers::imports::tar);
+    try_seeds("restic_tree", parsers::imports::restic_tree);
+    try_seeds("wal", parsers::imports::wal);
+}

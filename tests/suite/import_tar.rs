@@ -167,3 +167,17 @@ fn what_is_cut_off_damaged_or_no_archive_gives_no_snapshot() {
     }
     assert!(world.objects("snapshots").is_empty() && world.objects("sessions").is_empty());
 }
+
+#[test]
+fn libarchives_attributes_and_a_long_window_are_read() {
+    let (world, archive) = (World::new(), include_bytes!("../../fuzz/seeds/tar/valid-libarchive"));
+    let mut packed = zstd::stream::encode_all(&archive[..], 1).unwrap();
+    // The frame's header then asks for a window of 1 GiB, as after `zstd --long=30`.
+    packed[5] = 20 << 3;
+    fs::write(world.path("a.tar.zst"), packed).unwrap();
+    world.json(&["import", "tar", "a.tar.zst", "--host", "old", "--json"]);
+    world.json(&["restore", "latest@old", "--target", "out", "--no-owner", "--json"]);
+    let mut value = [0; 1];
+    rustix::fs::getxattr(world.path("out/s/f"), "user.a", &mut value).unwrap();
+    assert_eq!(&value, b"b");
+}

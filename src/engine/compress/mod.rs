@@ -290,6 +290,13 @@ pub fn decompress_stream(stream: &[u8], max_bytes: usize) -> Result<Vec<u8>, Com
     Ok(plain)
 }
 
+/// Decompresses what another program wrote, with any window that `zstd --long` makes: up to 2 GiB of memory.
+pub fn foreign_decoder(input: impl io::BufRead) -> io::Result<impl io::Read> {
+    let mut decoder = zstd::stream::read::Decoder::with_buffer(input)?;
+    decoder.window_log_max(31)?;
+    Ok(decoder)
+}
+
 /// Compresses `plain` into one frame, with no size limit, and reads that back. For records rather than blocks.
 pub fn compress_record(plain: &[u8], level: i32) -> Result<Vec<u8>, CompressError> {
     let frame = bulk::compress(plain, level).map_err(CompressError::Compress)?;

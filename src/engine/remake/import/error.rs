@@ -13,7 +13,7 @@ pub enum ImportError {
     NotRestic { location: String, instead: &'static str },
     #[error(
         "the password does not open restic's repository at {location}; give the right one in RESTIC_PASSWORD, \
-         or with --password-file or --password-command"
+         RESTIC_PASSWORD_FILE or RESTIC_PASSWORD_COMMAND"
     )]
     Password { location: String },
     #[error("restic's repository at {location} is damaged: {what}; `restic check` says more")]

@@ -35,8 +35,8 @@ struct IndexBlob {
     id: Id,
     offset: u32,
     length: u32,
-    #[serde(default)]
-    uncompressed_length: u32,
+    /// restic leaves it out where rustic writes null.
+    uncompressed_length: Option<u32>,
 }
 
 /// One place of a blob.
@@ -103,6 +103,7 @@ impl<'a> Blobs<'a> {
         for IndexPack { id, blobs } in file.packs.unwrap_or_default() {
             let (pack, mut end) = (self.packs.len() as u32, 0);
             for IndexBlob { id, offset, length, uncompressed_length } in blobs.unwrap_or_default() {
+                let uncompressed_length = uncompressed_length.unwrap_or(0);
                 let row = Row { id, pack, offset, sealed_len: length, unpacked_len: uncompressed_length };
                 if length >= OVERHEAD_BYTES && length.max(uncompressed_length) as usize <= OBJECT_MAX_BYTES {
                     end = row.end().max(end);

@@ -4,6 +4,7 @@
 //! lock is taken either.
 
 use std::fmt;
+use std::io::Read as _;
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -12,7 +13,7 @@ use serde::{Deserialize, Deserializer};
 
 use crate::base::error_kind::chain;
 use crate::base::hex;
-use crate::compress::decompress_stream;
+use crate::compress::foreign_decoder;
 use crate::remake::import::error::ImportError;
 use crate::remake::import::restic::seal::{self, KeyFile};
 use crate::repo::config::site::{Program, Site, recognise};
@@ -139,7 +140,11 @@ impl Files {
             // Format 2 marks a compressed document with a byte that no JSON begins with.
             let json = match plain.split_first() {
                 Some((2, packed)) => {
-                    decompress_stream(packed, OBJECT_MAX_BYTES).map_err(|error| chain(&error))?
+                    let mut json = Vec::new();
+                    let read = foreign_decoder(packed)
+                        .and_then(|all| all.take(OBJECT_MAX_BYTES as u64).read_to_end(&mut json));
+                    read.map_err(|error| format!("it cannot be decompressed: {error}"))?;
+                    json
                 }
                 _ => plain,
             };

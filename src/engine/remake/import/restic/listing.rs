@@ -22,6 +22,7 @@ struct Raw {
     #[serde(default)]
     gid: u32,
     tags: Option<Vec<String>>,
+    excludes: Option<Vec<String>>,
 }
 
 #[derive(Clone, Debug)]
@@ -34,6 +35,8 @@ pub struct Original {
     pub time: Timestamp,
     pub paths: Vec<String>,
     pub tags: Vec<String>,
+    /// The patterns of `--exclude`. restic records no other way of leaving files out.
+    pub excludes: Vec<String>,
     pub(super) user: Option<String>,
     pub(super) owner: (u32, u32),
     pub(super) tree: Id,
@@ -79,6 +82,7 @@ fn original(id: Id, raw: Raw) -> Result<Original, String> {
         time,
         paths,
         tags: raw.tags.unwrap_or_default(),
+        excludes: raw.excludes.unwrap_or_default(),
         user: raw.username.filter(|name| !name.is_empty()),
         owner: (raw.uid, raw.gid),
         tree: raw.tree,

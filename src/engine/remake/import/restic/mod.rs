@@ -15,7 +15,7 @@ pub mod files;
 mod layout;
 pub mod linked;
 pub mod listing;
-mod node;
+pub mod node;
 mod resume;
 mod seal;
 mod walk;

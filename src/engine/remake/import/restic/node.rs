@@ -88,6 +88,9 @@ impl Node {
     }
 }
 
+/// Gives the length of a blob, if the index has it.
+type LengthOf<'a> = &'a dyn Fn(&Id) -> Option<u32>;
+
 /// Reads trees, one after another.
 #[derive(Default)]
 pub struct Trees {
@@ -98,24 +101,29 @@ pub struct Trees {
 
 impl Trees {
     /// The nodes of the tree `id`, sorted by name.
-    pub fn read(&mut self, blobs: &Blobs<'_>, id: &Id) -> Found<Vec<Node>> {
+    pub(super) fn read(&mut self, blobs: &Blobs<'_>, id: &Id) -> Found<Vec<Node>> {
         Ok(blobs.read_tree(id, &mut self.reader)?.and_then(|json| {
-            let tree: Tree<'_> = serde_json::from_slice(&json)
-                .map_err(|error| format!("restic's tree {} is not valid: {error}", id.short()))?;
-            let mut nodes: Vec<Node> =
-                tree.nodes.into_iter().flatten().map(|raw| self.node(raw, blobs)).collect();
-            nodes.sort_by(|one, other| one.name().cmp(other.name()));
-            for at in (1..nodes.len()).rev() {
-                if nodes[at].name() == nodes[at - 1].name() {
-                    let why = "its directory has this name twice; the first is kept".into();
-                    nodes[at] = Node::Lost { name: nodes[at].name().to_vec(), why, is_damage: false };
-                }
-            }
-            Ok(nodes)
+            self.parse(&json, &|id| blobs.len_of(id))
+                .map_err(|error| format!("restic's tree {} is not valid: {error}", id.short()))
         }))
     }
 
-    fn node(&mut self, mut raw: Raw<'_>, blobs: &Blobs<'_>) -> Node {
+    /// The nodes in the `json` of a tree, sorted by name.
+    pub fn parse(&mut self, json: &[u8], len_of: LengthOf<'_>) -> serde_json::Result<Vec<Node>> {
+        let tree: Tree<'_> = serde_json::from_slice(json)?;
+        let mut nodes: Vec<Node> =
+            tree.nodes.into_iter().flatten().map(|raw| self.node(raw, len_of)).collect();
+        nodes.sort_by(|one, other| one.name().cmp(other.name()));
+        for at in (1..nodes.len()).rev() {
+            if nodes[at].name() == nodes[at - 1].name() {
+                let why = "its directory has this name twice; the first is kept".into();
+                nodes[at] = Node::Lost { name: nodes[at].name().to_vec(), why, is_damage: false };
+            }
+        }
+        Ok(nodes)
+    }
+
+    fn node(&mut self, mut raw: Raw<'_>, len_of: LengthOf<'_>) -> Node {
         let name = unquote(&raw.name).unwrap_or_else(|| raw.name.as_bytes().to_vec());
         let mut entry = match entry(&name, &mut raw) {
             Ok(entry) => entry,
@@ -129,7 +137,7 @@ impl Trees {
                     let next = self.systems.len() as u64;
                     entry.hardlink = Some((*self.systems.entry(raw.device_id).or_insert(next), raw.inode));
                 }
-                match pieces(&mut entry, &raw, blobs) {
+                match pieces(&mut entry, &raw, len_of) {
                     Ok(pieces) => Node::Leaf(entry, pieces),
                     Err(why) => Node::Lost { name, why, is_damage: true },
                 }
@@ -183,7 +191,7 @@ fn entry(name: &[u8], raw: &mut Raw<'_>) -> Result<Entry, &'static str> {
 }
 
 /// The blobs of a file. Sets the size and holes of its `entry`.
-fn pieces(entry: &mut Entry, raw: &Raw<'_>, blobs: &Blobs<'_>) -> Result<Vec<Piece>, String> {
+fn pieces(entry: &mut Entry, raw: &Raw<'_>, len_of: LengthOf<'_>) -> Result<Vec<Piece>, String> {
     let content = raw.content.as_deref().unwrap_or_default();
     if content.is_empty() && raw.size > 0 {
         return Err("restic has its length, but not its contents".into());
@@ -191,7 +199,7 @@ fn pieces(entry: &mut Entry, raw: &Raw<'_>, blobs: &Blobs<'_>) -> Result<Vec<Pie
     let mut pieces = Vec::with_capacity(content.len());
     for id in content {
         let (offset, is_hole) = (entry.size, *id == *ZEROS && entry.holes.len() < limits::HOLES_MAX / 2);
-        let len = if is_hole { ZEROS_BYTES } else { blobs.len_of(id).ok_or_else(|| not_indexed(id))? };
+        let len = if is_hole { ZEROS_BYTES } else { len_of(id).ok_or_else(|| not_indexed(id))? };
         entry.size += u64::from(len);
         match entry.holes.last_mut() {
             _ if !is_hole => pieces.push(Piece { id: *id, offset, len }),

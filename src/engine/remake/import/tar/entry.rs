@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+
 use crate::base::hex::percent_decode;
 use crate::base::time::Timestamp;
 use crate::remake::import::tar::header::{decimal, time};
@@ -70,10 +73,16 @@ pub fn meaning(member: &Member, owners: &Owners) -> Result<Meaning, &'static str
 
 fn add_attributes(entry: &mut Entry, member: &Member, owners: &Owners) {
     let mut found: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
+    let decoded =
+        |name: &[u8]| str::from_utf8(name).ok().and_then(percent_decode).unwrap_or_else(|| name.to_vec());
     for (key, value) in &member.records.0 {
         if let Some(name) = key.strip_prefix(b"SCHILY.xattr.") {
-            let decoded = str::from_utf8(name).ok().and_then(percent_decode);
-            found.insert(decoded.unwrap_or_else(|| name.to_vec()), value.clone());
+            found.insert(decoded(name), value.clone());
+        } else if let Some(name) = key.strip_prefix(b"LIBARCHIVE.xattr.") {
+            match STANDARD_NO_PAD.decode(String::from_utf8_lossy(value).trim_end_matches('=')) {
+                Ok(value) => _ = found.entry(decoded(name)).or_insert(value),
+                Err(_) => entry.fault = Some("an attribute is left out: it is not valid Base64".into()),
+            }
         } else if key == b"RHT.security.selinux" {
             found.entry(b"security.selinux".to_vec()).or_insert_with(|| [value, &b"\0"[..]].concat());
         }

@@ -48,7 +48,7 @@ impl<R: Read> Members<R> {
     }
 
     /// The next member, whose data is then read from `self`. Archives that were joined count as one.
-    pub fn next(&mut self) -> io::Result<Option<Member>> {
+    pub fn next_member(&mut self) -> io::Result<Option<Member>> {
         let (mut records, mut bytes) = (self.global.clone(), 0u64);
         loop {
             let Some(header) = self.header()? else {

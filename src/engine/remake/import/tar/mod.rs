@@ -3,9 +3,9 @@
 //! Contents are stored as they pass; only the entries stay in memory until the end. An archive that cannot be
 //! read to its end gives no snapshot, because nobody could tell what is missing from it.
 
-mod entry;
+pub mod entry;
 mod header;
-mod members;
+pub mod members;
 mod tree;
 mod unpack;
 
@@ -121,7 +121,7 @@ impl<R: Read> Run<'_, '_, R> {
 
     fn take_all(&mut self) -> io::Result<()> {
         let (owners, now) = (Owners::new(), self.context.clock.now());
-        while let Some(member) = self.members.next()? {
+        while let Some(member) = self.members.next_member()? {
             self.check()?;
             let path = entry::path(&member);
             let taken = match entry::meaning(&member, &owners) {

@@ -4,6 +4,7 @@ use std::io::{self, BufRead, BufReader, Cursor, Read};
 
 use flate2::bufread::GzDecoder;
 
+use crate::compress::foreign_decoder;
 use crate::remake::import::error::ImportError;
 use crate::remake::import::tar::header::{BLOCK_BYTES, Header};
 
@@ -24,7 +25,7 @@ pub fn open<'i>(input: Box<dyn Read + 'i>, name: &str) -> Result<Box<dyn Read + 
         [0x1f, 0x8b, ..] => Box::new(Gzip(Some(GzDecoder::new(input)))),
         // A frame, or a skippable one as pzstd begins with.
         [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
-            Box::new(zstd::stream::read::Decoder::with_buffer(input).map_err(failed)?)
+            Box::new(foreign_decoder(input).map_err(failed)?)
         }
         _ => {
             let name = name.to_owned();
