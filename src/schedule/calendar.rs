@@ -1,19 +1,18 @@
-//! Parses human-readable schedules (`daily 02:17`) and translates them for systemd and cron.
+//! Parses human-readable schedules (`daily 02:17`) and cron expressions, and translates them for systemd and cron.
 
 use std::time::Duration;
 
-use chrono::{Datelike as _, NaiveDate};
+use chrono::NaiveDate;
 
+use crate::schedule::cron::{self, Expression, WEEK};
 use crate::text::zone::Zone;
 
 /// A human-readable description of the schedule syntax.
 pub const EXPECTED: &str = "\"hourly\", or days and times such as \"daily 02:17\", \"daily 06:00,18:00\", \
-                            \"mon,thu 22:00\" or \"monthly 04:30\"";
+                            \"mon,thu 22:00\" or \"monthly 04:30\", or a cron expression such as \"17 2 * * *\"";
 
 pub const FORGET_DAILY: &str = "daily 04:20";
 pub const FORGET_WEEKLY: &str = "sun 04:20";
-
-const WEEK: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 
 /// The times at which a scheduled run starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,39 +23,34 @@ pub struct Calendar {
     pub cron: Vec<String>,
     /// Runs are at most this far apart.
     gap_hours: u64,
-    /// `daily`, `monthly`, or names of weekdays.
-    days: String,
+    days: Expression,
     /// Hour and minute of each run on these days, in ascending order.
-    times: Vec<(u8, u8)>,
+    times: Vec<(u32, u32)>,
 }
 
 impl Calendar {
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim().to_lowercase();
         if text == "hourly" {
-            return Ok(Self {
-                systemd: vec!["*-*-* *:00".into()],
-                cron: vec!["0 * * * *".into()],
-                gap_hours: 1,
-                days: "daily".into(),
-                times: (0..24).map(|hour| (hour, 0)).collect(),
-            });
+            return Self::of_cron("@hourly");
+        }
+        if text.starts_with(|c: char| c.is_ascii_digit() || c == '*' || c == '@') && !text.contains(':') {
+            return Self::of_cron(&text);
         }
         let (days, times) = text.split_once(' ').ok_or("it needs days and times")?;
-        let (date, cron_days, gap_days) = match days {
-            "daily" => ("*-*-*".to_owned(), "* * *".to_owned(), 1),
-            "monthly" => ("*-*-01".to_owned(), "1 * *".to_owned(), 31),
+        let (date, cron_days) = match days {
+            "daily" => ("*-*-*".to_owned(), "* * *".to_owned()),
+            "monthly" => ("*-*-01".to_owned(), "1 * *".to_owned()),
             days => {
                 let number = |day| WEEK.iter().position(|known| *known == day).map(|at| at.to_string());
                 let numbers: Option<Vec<String>> = days.split(',').map(number).collect();
                 let numbers = numbers.ok_or_else(|| format!("`{days}` is not daily, monthly or weekdays"))?;
-                let two_weeks = [WEEK, WEEK].concat();
-                let idle = two_weeks.split(|day| days.contains(*day)).map(<[_]>::len).max().unwrap_or(0);
-                (format!("{days} *-*-*"), format!("* * {}", numbers.join(",")), idle as u64 + 1)
+
+                (format!("{days} *-*-*"), format!("* * {}", numbers.join(",")))
             }
         };
-        let (systemd, cron, gap_hours) = (Vec::new(), Vec::new(), gap_days * 24);
-        let mut calendar = Self { systemd, cron, gap_hours, days: days.into(), times: Vec::new() };
+        let of_days = Self::of_cron(&format!("0 0 {cron_days}"))?;
+        let mut calendar = Self { systemd: Vec::new(), cron: Vec::new(), times: Vec::new(), ..of_days };
         for time in times.split(',') {
             let (hour, minute) =
                 clock(time.trim()).ok_or_else(|| format!("`{time}` is not a time of day"))?;
@@ -68,23 +62,25 @@ impl Calendar {
         Ok(calendar)
     }
 
+    fn of_cron(text: &str) -> Result<Self, String> {
+        let line = cron::normalise(text)?;
+        let days = Expression::parse(&line)?;
+        let gap_days = days.gap_days().ok_or("that day never comes")?;
+        let gap_hours = if gap_days == 1 && days.hours.len() == 24 { 1 } else { gap_days * 24 };
+        let times =
+            days.hours.iter().flat_map(|hour| days.minutes.iter().map(|minute| (*hour, *minute))).collect();
+        Ok(Self { systemd: days.systemd(), cron: vec![line], gap_hours, days, times })
+    }
+
     /// The runs after `seconds` since 1970, in ascending order, with times of day in `zone`.
     pub fn runs_after(&self, seconds: i64, zone: Zone) -> impl Iterator<Item = i64> {
         let days = zone.clock(seconds).into_iter().flat_map(|clock| clock.date().iter_days());
         let of_day = move |day: NaiveDate| {
-            self.times.iter().filter_map(move |(hour, minute)| {
-                zone.seconds(day.and_hms_opt((*hour).into(), (*minute).into(), 0)?)
-            })
+            self.times
+                .iter()
+                .filter_map(move |(hour, minute)| zone.seconds(day.and_hms_opt(*hour, *minute, 0)?))
         };
-        days.filter(|day| self.runs_on(*day)).flat_map(of_day).filter(move |run| *run > seconds)
-    }
-
-    fn runs_on(&self, day: NaiveDate) -> bool {
-        match self.days.as_str() {
-            "daily" => true,
-            "monthly" => day.day() == 1,
-            days => days.contains(WEEK[day.weekday().num_days_from_sunday() as usize]),
-        }
+        days.filter(|day| self.days.runs_on(*day)).flat_map(of_day).filter(move |run| *run > seconds)
     }
 
     /// The schedule of `forget` for a job with this one: weekly, unless there are several backups a day. One
@@ -99,7 +95,7 @@ impl Calendar {
     }
 }
 
-fn clock(time: &str) -> Option<(u8, u8)> {
+fn clock(time: &str) -> Option<(u32, u32)> {
     let (hour, minute) = time.split_once(':')?;
     let (hour, minute) = (hour.parse().ok()?, minute.parse().ok()?);
     (hour < 24 && minute < 60).then_some((hour, minute))
@@ -127,6 +123,10 @@ mod tests {
     fn a_schedule_means_the_same_to_systemd_and_cron() {
         for (text, systemd, cron) in [
             ("hourly", "*-*-* *:00", "0 * * * *"),
+            ("@weekly", "sun *-*-* 00:00", "0 0 * * 0"),
+            ("*/30  2-6/2 * * Fri-Sun", "sun,fri,sat *-*-* 02,04,06:00,30", "*/30 2-6/2 * * 5-7"),
+            ("5 4 1,15 jan mon", "*-01-01,15 04:05|mon *-01-* 04:05", "5 4 1,15 1 1"),
+            ("5 4 */15 * 1", "mon *-*-01,16,31 04:05", "5 4 */15 * 1"),
             ("Daily 2:17", "*-*-* 02:17", "17 2 * * *"),
             ("mon,thu 22:00", "mon,thu *-*-* 22:00", "0 22 * * 1,4"),
             ("monthly 04:30", "*-*-01 04:30", "30 4 1 * *"),
@@ -134,6 +134,16 @@ mod tests {
         ] {
             let calendar = Calendar::parse(text).unwrap();
             assert_eq!((calendar.systemd.join("|"), calendar.cron.join("|")), (systemd.into(), cron.into()));
+        }
+        for (text, hours) in
+            [("7 * * * *", 3), ("0 2 * * 1-5", 74), ("0 0 31 * *", 61 * 24 + 2), ("monthly 1:00", 746)]
+        {
+            assert_eq!(Calendar::parse(text).unwrap().overdue_hours(), hours, "{text}");
+        }
+        for text in
+            ["@reboot", "* * * *", "60 * * * *", "0 0 30 2 *", "*/0 * * * *", "5/2 * * * *", "0 5-1 * * *"]
+        {
+            assert!(Calendar::parse(text).is_err(), "{text}");
         }
         for text in ["", "daily", "daily 24:00", "daily 2", "someday 02:00", "mon,,tue 02:00", "02:17"] {
             assert!(Calendar::parse(text).is_err(), "{text}");

@@ -14,6 +14,7 @@ pub const MARK: &str = "# Written by `lifeboat schedule install`";
 /// The task that reports missed objectives.
 pub const WATCH: &str = "watch";
 
+pub const CRON_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const KEEP_SERVERS: &str = "# A server that a hook has started must outlive the backup.\nKillMode=process\n";
 const GUEST: &str = " CAP_DAC_OVERRIDE";
 const SERVICE: &str = include_str!("lifeboat.service");
@@ -141,20 +142,25 @@ impl Task {
         format!("{}\n", text.trim_end())
     }
 
+    /// The command with which cron runs the task, as a crontab spells it.
+    pub fn cron_command(&self, installation: &Installation) -> String {
+        let word = |path: &Path| quote::cron_word(&path.to_string_lossy());
+        let lock = word(&installation.state_dir.join(format!("schedule-{}.lock", self.name)));
+        let program = word(&installation.program);
+        // Without -o, a server that a hook starts would inherit the lock, and keep it.
+        format!("flock -n -o -E 11 {lock} nice -n 10 ionice -c 3 {program} schedule run {}", self.name)
+    }
+
     /// Renders the cron file. Cron mails any output, so the command is silent on success, when busy (status
     /// 11) and when not due (14).
     fn cron(&self, installation: &Installation) -> String {
-        let word = |path: &Path| quote::cron_word(&path.to_string_lossy());
-        let lock = word(&installation.state_dir.join(format!("schedule-{}.lock", self.name)));
         // `watch` sends its own alarms (status 5); cron would mail them again every hour.
         let silent = if self.name == WATCH { "5|11" } else { "11|14" };
-        // Without -o, a server that a hook starts would inherit the lock, and keep it.
         let command = format!(
-            "sleep $(shuf -n 1 -i 0-1200); mkdir -p -m 700 {}; out=$(flock -n -o -E 11 {lock} nice -n 10 \
-             ionice -c 3 {} schedule run {} 2>&1) || case $? in {silent}) ;; *) echo \"$out\" ;; esac",
-            word(&installation.state_dir),
-            word(&installation.program),
-            self.name
+            "sleep $(shuf -n 1 -i 0-1200); mkdir -p -m 700 {}; out=$({} 2>&1) || case $? in {silent}) ;; \
+             *) echo \"$out\" ;; esac",
+            quote::cron_word(&installation.state_dir.to_string_lossy()),
+            self.cron_command(installation)
         );
         let user = if installation.is_root { "root " } else { "" };
         let line = |fields: &String| format!("{fields} {user}{command}");
@@ -163,7 +169,7 @@ impl Task {
         };
         let variables = installation.variables.iter().map(variable).collect::<Vec<_>>().join("\n");
         let lines = self.calendar.cron.iter().map(line).collect::<Vec<_>>().join("\n");
-        self.fill(CRON, &[("variables", &variables), ("lines", &lines)])
+        self.fill(CRON, &[("path", CRON_PATH), ("variables", &variables), ("lines", &lines)])
     }
 }
 

@@ -4,6 +4,7 @@
 //! There is deliberately no daemon: systemd and cron are better at starting programs.
 
 pub mod calendar;
+mod cron;
 pub mod files;
 pub mod later;
 pub mod quote;

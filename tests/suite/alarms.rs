@@ -236,7 +236,7 @@ fn a_service_is_known_by_the_host_of_its_url() {
         ("https://notdiscord.com/", "webhook"),
         ("https://hooks.slack.com@example.com/logic.azure.com", "webhook"),
     ] {
-        assert_eq!(channel_type(url), kind, "{url}");
+        assert_eq!(channel_type(url).unwrap_or("webhook"), kind, "{url}");
     }
 }
 

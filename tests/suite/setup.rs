@@ -230,26 +230,6 @@ fn a_recovered_machine_gets_a_key_of_its_own() {
 }
 
 #[test]
-fn a_user_without_systemd_gets_a_kit_and_finishes_with_a_crontab() {
-    if !can_confine() {
-        return;
-    }
-    let script = "mkdir bin; printf '#!/bin/sh\\ncat lines' > bin/crontab; chmod +x bin/crontab
-        cp $0 bin/; chown -R 12345 data; chown 12345 .
-        user='setpriv --reuid 12345 --regid 12345 --clear-groups lifeboat'
-        setup=\"$user setup data --repo repo --kit kit.tar --key-inside --yes\"
-        if $setup; then exit 1; fi; test -f kit.tar
-        $setup --schedule never
-        $user status | grep 'schedule print --with cron'
-        $user schedule print --with cron > lines; $setup
-        mkdir -p /run/systemd/system; $user schedule list | grep yes
-        $setup --schedule never 2>&1 | grep 'installed earlier'
-        $user schedule remove 2>&1 | grep 'crontab -e'";
-    let run = without_scheduler(&machine(), script);
-    assert_eq!(run.status, Some(0), "{run:?}");
-}
-
-#[test]
 fn a_mail_address_gives_a_valid_configuration_whose_server_is_tried() {
     let machine = machine();
     let tell = "--tell anna@example.com --mail-server 127.0.0.1:1";

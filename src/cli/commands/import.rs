@@ -1,7 +1,7 @@
 //! `lifeboat import`: makes snapshots of what other programs have saved.
 
 mod report;
-mod restic;
+pub mod restic;
 mod tar;
 
 use crate::cli::context::Context;

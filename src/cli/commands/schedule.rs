@@ -1,10 +1,12 @@
 //! `lifeboat schedule`: runs backups, and the maintenance of repositories, automatically.
 
+mod crontab;
 mod install;
 mod installed;
 mod last_valid;
 mod needs;
 mod tasks;
+pub mod trial;
 
 use std::os::unix::process::CommandExt as _;
 use std::path::{Component, Path, PathBuf};
@@ -196,7 +198,7 @@ fn list(args: &PlaceArgs, context: &Context) -> CommandResult {
     rows.iter().for_each(|row| table.row([row.task.as_str(), &row.when, row.installed, &row.command]));
     context.output.table(&table)?;
     if rows.iter().any(|row| row.installed != "yes") {
-        context.output.note(&format!("to make the schedule match the configuration: {}", place.remedy()));
+        context.output.note("to make the schedule match the configuration: lifeboat schedule install");
     }
     Ok(Outcome::Done)
 }
@@ -218,8 +220,7 @@ pub fn has_any(context: &Context) -> bool {
 pub fn uninstalled(context: &Context) -> Option<Problem> {
     let (place, mut tasks) = (Place::new(&PlaceArgs::default(), context).ok()?, tasks(context).ok()?);
     tasks.retain(|task| matches!(place.state(task, context), Ok("no" | "outdated")));
-    let problem = problem("not installed, or outdated", &tasks)?.of_kind(Kind::ScheduleOutdated);
-    Some(Problem { command: place.remedy().into(), ..problem })
+    Some(problem("not installed, or outdated", &tasks)?.of_kind(Kind::ScheduleOutdated))
 }
 
 /// The problem for tasks that are installed but will not start.

@@ -13,6 +13,8 @@ mod key;
 mod kit;
 mod machine;
 mod replacement;
+mod restic;
+mod rules;
 mod servers;
 mod steps;
 mod work;
@@ -26,10 +28,12 @@ use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
 use crate::cli::asking::answer;
 use crate::cli::choosing::own_host;
+use crate::cli::commands::backup::excludes::ExcludeArgs;
 use crate::cli::commands::bootstrap::destination;
 use crate::cli::commands::kit::KeyArgs;
 use crate::cli::commands::schedule;
 use crate::cli::commands::setup::answers::{Answers, NEVER, refuse_changes, source_beside};
+use crate::cli::commands::setup::restic::Restic;
 use crate::cli::commands::setup::steps::missing;
 use crate::cli::commands::setup::work::{Step, Work};
 use crate::cli::context::Context;
@@ -37,6 +41,7 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::global::GlobalArgs;
 use crate::cli::joining::Invitation;
 use crate::cli::secrets::{OtherKeys, ask_new};
+use crate::cli::settings::retention::RetentionSettings;
 use crate::cli::{health, opening, stating};
 use crate::repo::snapshot::session::Session;
 use crate::sys::clock::SystemClock;
@@ -47,7 +52,7 @@ use crate::text::escape;
 ///
 /// Asks for everything that is not given as an option, shows what it will do, and writes nothing before you
 /// agree. If the machine already has a configuration, it only adds what is still missing. After a failure,
-/// run it again: it continues there.
+/// run it again: it continues there. It ends by running the scheduled backups in the scheduler's environment.
 ///
 /// On a machine that was recovered, it replaces the lost key and resumes the backups. It asks for a
 /// passphrase of the repository then, unless the kit is still unpacked or an option gives a key.
@@ -62,6 +67,8 @@ use crate::text::escape;
         "Ask only when, for the passphrase of the kit, and whether to go ahead.",
     "lifeboat setup /srv --repo /backup/repo --tell nobody --new-passphrase-file kit.pass --yes":
         "Ask nothing: for tools that set up machines.",
+    "lifeboat setup --from-restic sftp:backup@nas:restic --exclude-file /etc/restic/excludes --keep-daily 7":
+        "Take over from restic: its snapshots, and the paths that it saves.",
     "lifeboat setup --whole-machine --repo sftp://nas/backups": "Back up all that a rebuild on an empty disk needs.",
     "lifeboat setup --join web1.join /etc /srv --yes": "Become a host of a fleet, with a key that only adds.",
 })]
@@ -76,25 +83,40 @@ pub struct Args {
     #[arg(long, conflicts_with = "sources")]
     pub whole_machine: bool,
 
+    /// Take over from restic: import its snapshots, and back up the paths that it has lately saved here
+    ///
+    /// The patterns of restic's --exclude are taken over. Its snapshots record no other options, so give exclude
+    /// files and the retention policy again. The new repository goes beside restic's, unless --repo names a place.
+    #[arg(long, value_name = "REPOSITORY", conflicts_with = "join")]
+    pub from_restic: Option<String>,
+
+    /// Read restic's password from a file (default: from its variables, or ask)
+    #[arg(long, value_name = "FILE")]
+    pub restic_password_file: Option<PathBuf>,
+
     /// Join a repository with the file that `lifeboat host add` wrote
     ///
     /// Without a terminal, this implies --yes.
     #[arg(long, value_name = "FILE", conflicts_with = "kit")]
     pub join: Option<PathBuf>,
 
-    /// Who is notified of failures: a mail address, the URL of a webhook, or `nobody`
+    /// Who is notified of failures: a mail address, the URL of a webhook or of Healthchecks, or `nobody`
     #[arg(long, value_name = "ADDRESS|URL")]
     pub tell: Option<String>,
+
+    /// The kind of that URL, if its host does not show it
+    #[arg(long, value_name = "TYPE", requires = "tell", value_parser = answers::HOOK_TYPES)]
+    pub tell_as: Option<String>,
 
     /// The mail server for --tell, as HOST or HOST:PORT
     #[arg(long, value_name = "HOST")]
     pub mail_server: Option<String>,
 
-    /// When to back up, such as `daily 02:17`; `never` installs no schedule
+    /// When to back up, such as `daily 02:17` or cron's `17 2 * * *`; `never` installs no schedule
     #[arg(long, value_name = "WHEN")]
     pub schedule: Option<String>,
 
-    /// The kit's archive (default: lifeboat-kit-HOST.tar, here)
+    /// The kit's archive (default: lifeboat-kit-HOST.tar, here unless that is in a source)
     #[arg(long, value_name = "FILE", conflicts_with = "no_kit")]
     pub kit: Option<PathBuf>,
 
@@ -106,12 +128,18 @@ pub struct Args {
     #[arg(long)]
     pub no_kit: bool,
 
-    #[command(flatten)]
-    pub key: KeyArgs,
-
     /// Ask no questions, and proceed
     #[arg(long, short)]
     pub yes: bool,
+
+    #[command(flatten)]
+    pub key: KeyArgs,
+
+    #[command(flatten)]
+    pub excludes: ExcludeArgs,
+
+    #[command(flatten)]
+    pub retention: RetentionSettings,
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
@@ -120,15 +148,21 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let invitation = args.join.as_deref().map(Invitation::read).transpose()?;
     let is_unattended = args.join.is_some() && !terminal::stderr_is_terminal();
     let args = &Args { yes: args.yes || is_unattended, ..args.clone() };
+    let restic = Restic::open(args, &configured())?;
     let (answers, key) = if path.exists() {
         refuse_changes(args, &path, &configured())?;
         (None, invitation.as_ref().map(|one| join::again(one, &path, &configured())).transpose()?.flatten())
     } else {
-        let answers = Answers::ask(args, invitation.as_ref(), &path, &configured())?;
+        let answers = Answers::ask(args, invitation.as_ref(), restic.as_ref(), &path, &configured())?;
         (Some(answers), invitation.as_ref().and_then(|one| join::write_key(one, &path)))
     };
     let replaces_key = answers.is_none() && key.is_some();
-    let mut steps = Vec::from_iter(key.into_iter().chain(missing(args, answers.as_ref(), &configured())?));
+    let mut steps = Vec::from_iter(key.into_iter().chain(missing(
+        args,
+        answers.as_ref(),
+        restic.as_ref(),
+        &configured(),
+    )?));
     if replaces_key {
         // The backups have failed since the old key was removed.
         let jobs: Vec<String> = configured().settings()?.job.keys().cloned().collect();
@@ -147,10 +181,15 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         let passphrase = kit_passphrase(args, &steps)?;
         is_whole = work_through(&steps, passphrase.as_ref(), &configured)?;
         expect_unattended(args, &configured())?;
+        is_whole &= answers.as_ref().is_none_or(|answers| answers.absent.is_empty());
         let option = format!(" --config {}", escape::shell(&path.to_string_lossy()));
         let option = if context.global.config.is_some() { option.as_str() } else { "" };
         let how = if is_whole { "set up" } else { "set up, except for what is reported above" };
         context.output.note(&format!("\nThis machine is {how}. `lifeboat status{option}` shows its state."));
+        if restic.is_some() {
+            context.output.note("restic is unchanged: end its timer, and keep its repository until `lifeboat check --read-data` has \
+                 passed.");
+        }
     } else {
         return Err(Failure::new(ErrorKind::Failed, "not confirmed; nothing was changed"));
     }
@@ -239,6 +278,14 @@ fn is_agreed(
             escape::path(source)
         ));
     }
+    for path in answers.iter().flat_map(|answers| &answers.absent) {
+        context.output.warning(&format!("restic has saved {}, which is not on this machine and will not be backed up; if it is a dump, see \
+             lifeboat-databases(7)", escape::path(path)));
+    }
+    if answers.is_some() && args.from_restic.is_some() {
+        context.output.note("restic's snapshots do not record --exclude-file, --exclude-caches, --one-file-system or --keep-…: \
+             setup takes the same options.");
+    }
     if args.yes {
         return Ok(true);
     }
@@ -267,7 +314,11 @@ fn work_through(
     configured: &dyn Fn() -> Context,
 ) -> Result<bool, Failure> {
     let (mut is_whole, mut done, mut failures) = (true, Vec::new(), Vec::new());
+    let mut lacks_schedule = false;
     for step in steps {
+        if lacks_schedule && matches!(step.work, Work::Trial) {
+            continue;
+        }
         let context = configured();
         match step.run(passphrase, &context) {
             Ok(is_complete) => {
@@ -276,12 +327,13 @@ fn work_through(
             }
             Err(failure) => {
                 failures.push(failure.context(format!("cannot {}", step.what)));
-                // No later step depends on the schedule, the test message, or one of several jobs. But
+                lacks_schedule |= matches!(step.work, Work::Schedule);
+                // The others can do without the import, the schedule, the test message, or one of several jobs. But
                 // nothing may be scheduled on a machine whose data has yet to be restored.
                 let has_others = context.settings().is_ok_and(|settings| settings.job.len() > 1);
                 let is_needed = match &step.work {
                     Work::Backup(job) => !has_others || replacement::expect_restored(job, &context).is_err(),
-                    work => !matches!(work, Work::Schedule | Work::Message),
+                    work => !matches!(work, Work::Import(..) | Work::Schedule | Work::Message),
                 };
                 if is_needed || context.interrupt_flag().is_set() {
                     break;

@@ -35,9 +35,20 @@ pub fn is_at(url: &str, domain: &str) -> bool {
     host(url).is_some_and(|host| host == domain || host.ends_with(&format!(".{domain}")))
 }
 
-/// The type of channel that `url` needs; `webhook` if it belongs to no known service.
-pub fn channel_type(url: &str) -> &'static str {
-    SERVICES.iter().find(|(domain, _)| is_at(url, domain)).map_or("webhook", |(_, kind)| kind)
+/// The type of channel that `url` needs, if it belongs to a known service.
+pub fn channel_type(url: &str) -> Option<&'static str> {
+    SERVICES.iter().find(|(domain, _)| is_at(url, domain)).map(|(_, kind)| *kind)
+}
+
+/// Whether `url` looks like that of a self-hosted Healthchecks: `/ping/UUID`, `/ping/KEY/SLUG`, or only a UUID.
+pub fn is_like_ping(url: &str) -> bool {
+    let path = url.split(['?', '#']).next().unwrap_or_default().trim_end_matches('/');
+    let is_uuid = |name: &str| name.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
+    match Vec::from_iter(path.split('/').skip(3))[..] {
+        [only] => is_uuid(only),
+        [.., "ping", _] | [.., "ping", _, _] => true,
+        _ => false,
+    }
 }
 
 /// Whether the host is an address or has a dot. Telegram takes no other URL for a button.

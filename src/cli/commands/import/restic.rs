@@ -49,7 +49,7 @@ const FILE_MAX_BYTES: u64 = 1 << 20;
 ///
 /// The password comes from the options, or from RESTIC_PASSWORD_COMMAND, RESTIC_PASSWORD_FILE or
 /// RESTIC_PASSWORD, or is asked for. This needs a maintainer's key. See `lifeboat man migrating`.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat import restic /backup/restic --repo /backup/repo": "Import every snapshot that is not there yet.",
     "lifeboat import restic s3:s3.amazonaws.com/bucket/restic --password-file ~/restic.pass":
@@ -115,7 +115,7 @@ impl Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let (interrupt, args) = (context.interrupt()?, &args.clone().with_first_id());
-    let locked = find(args, context)?;
+    let (_, locked) = find(args, context)?;
     let password = password(args, context)?;
     // Both keys are slow to derive on purpose.
     let open_own = || opening::able(context, None, Role::Maintainer, "importing snapshots");
@@ -187,8 +187,8 @@ fn add_unreadable(
     Ok(())
 }
 
-/// Finds restic's repository, before anybody is asked for a password.
-fn find(args: &Args, context: &Context) -> Result<Locked, Failure> {
+/// Finds restic's repository and its address, before anybody is asked for a password.
+pub fn find(args: &Args, context: &Context) -> Result<(String, Locked), Failure> {
     let variable = context.environment.get("RESTIC_REPOSITORY").map(|url| url.to_string_lossy().into_owned());
     let typed = match (args.from.clone().or(variable), context.environment.path("RESTIC_REPOSITORY_FILE")) {
         (Some(url), _) => url,
@@ -212,7 +212,7 @@ fn find(args: &Args, context: &Context) -> Result<Locked, Failure> {
     }
 }
 
-fn find_at(url: &str, context: &Context) -> Result<Locked, Failure> {
+fn find_at(url: &str, context: &Context) -> Result<(String, Locked), Failure> {
     let follow = |store: Arc<dyn Store>| match store::directory_of(url) {
         Some(_) => Arc::new(LinkedDirectory::new(store.location().into())),
         None => store,
@@ -226,11 +226,11 @@ fn find_at(url: &str, context: &Context) -> Result<Locked, Failure> {
             error => Failure::of(error.kind(), &error).context("restic's repository"),
         },
     )?;
-    Ok(Locked::find(client.with_interrupt(context.interrupt_flag()))?)
+    Ok((url.to_owned(), Locked::find(client.with_interrupt(context.interrupt_flag()))?))
 }
 
 /// The password from the first place that restic would look in.
-fn password(args: &Args, context: &Context) -> Result<Zeroizing<Vec<u8>>, Failure> {
+pub fn password(args: &Args, context: &Context) -> Result<Zeroizing<Vec<u8>>, Failure> {
     let environment = &context.environment;
     let (mut command, mut file) = (args.password_command.clone(), args.password_file.clone());
     if command.is_none() && file.is_none() {

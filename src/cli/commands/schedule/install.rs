@@ -6,6 +6,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
+use crate::cli::commands::schedule::crontab::Crontab;
 use crate::cli::commands::schedule::tasks::plain;
 use crate::cli::commands::schedule::{
     PlaceArgs, installed, is_selected, last_valid, needs, repository_of, settled,
@@ -28,12 +29,11 @@ const CREDENTIALS: [(&str, &str); 2] =
 
 const UNITS: &str = "/etc/systemd/system";
 const CRON_FILES: &str = "/etc/cron.d";
-const PRINT_LINES: &str = "lifeboat schedule print --with cron  # put these lines into `crontab -e`";
 
 /// Where schedule files are installed, and which scheduler reads them.
 pub struct Place {
     pub dir: PathBuf,
-    scheduler: Scheduler,
+    pub scheduler: Scheduler,
     is_root: bool,
     /// False for a directory given with `--dir`, which no scheduler reads yet.
     is_live: bool,
@@ -58,7 +58,7 @@ impl Place {
         let place = Self { dir, scheduler, is_root, is_live: args.dir.is_none() };
         // Keep using cron if an earlier install chose it with `--with cron`.
         let is_open = args.with.is_none() && scheduler == Scheduler::Systemd && place.own().is_empty();
-        if is_open && place.is_live && !is_root && has_own_lines() {
+        if is_open && place.is_live && !is_root && !crontab().tasks().is_empty() {
             return Ok(Self { dir: CRON_FILES.into(), scheduler: Scheduler::Cron, ..place });
         }
         Ok(place.other().filter(|_| is_open).unwrap_or(place))
@@ -74,19 +74,26 @@ impl Place {
         (self.is_live && self.is_root && !other.own().is_empty()).then_some(other)
     }
 
-    /// Whether the runs belong in the user's crontab, which only the user edits.
+    /// Whether the runs belong in the user's crontab.
     fn is_crontab(&self) -> bool {
         self.is_live && self.scheduler == Scheduler::Cron && !self.is_root
     }
 
-    /// The command that makes the schedule match the configuration.
-    pub fn remedy(&self) -> &'static str {
-        if self.is_crontab() { PRINT_LINES } else { "lifeboat schedule install" }
-    }
-
     /// Whether any task is installed, whatever its state.
     pub fn has_any(&self) -> bool {
-        if self.is_crontab() { has_own_lines() } else { !self.own().is_empty() || self.other().is_some() }
+        !self.texts().is_empty() || self.other().is_some()
+    }
+
+    /// The name of the task and the text of each installed file, or of its lines in the crontab.
+    fn texts(&self) -> Vec<(String, String)> {
+        if self.is_crontab() {
+            let crontab = crontab();
+            return crontab.tasks().into_iter().map(|task| (task.clone(), crontab.text_of(&task))).collect();
+        }
+        self.own()
+            .into_iter()
+            .map(|(path, task)| (task, fs::read_to_string(path).unwrap_or_default()))
+            .collect()
     }
 
     /// True if cron ignores the file at `path`, because somebody besides root could change it.
@@ -99,10 +106,8 @@ impl Place {
     fn expect_ours(&self, context: &Context) -> Result<(), Failure> {
         let ours = settings::locate(context.global.config.as_deref(), &context.environment);
         let Some(ours) = ours.map(|path| path.canonicalize().unwrap_or(path)) else { return Ok(()) };
-        let read = |(path, _): (PathBuf, String)| {
-            configuration_of(&fs::read_to_string(path).ok()?)?.canonicalize().ok()
-        };
-        let Some(other) = self.own().into_iter().filter_map(read).find(|path| *path != ours) else {
+        let read = |(_, text): (String, String)| configuration_of(&text)?.canonicalize().ok();
+        let Some(other) = self.texts().into_iter().filter_map(read).find(|path| *path != ours) else {
             return Ok(());
         };
         let other = escape::shell(&other.to_string_lossy());
@@ -112,10 +117,10 @@ impl Place {
 
     /// The names of installed tasks that the configuration no longer has.
     pub fn orphans(&self, tasks: &[Task], context: &Context) -> Vec<String> {
-        if self.is_crontab() || self.expect_ours(context).is_err() {
+        if self.expect_ours(context).is_err() {
             return Vec::new();
         }
-        let mut names: Vec<String> = self.own().into_iter().map(|(_, name)| name).collect();
+        let mut names: Vec<String> = self.texts().into_iter().map(|(name, _)| name).collect();
         names.retain(|name| tasks.iter().all(|task| task.name != *name));
         names.dedup();
         names
@@ -126,7 +131,7 @@ impl Place {
         files.map_err(|unfit| Failure::usage(unfit.to_string()).hint("rename it, or name a link to it"))
     }
 
-    fn installation(&self, task: &Task, context: &Context) -> Result<Installation, Failure> {
+    pub fn installation(&self, task: &Task, context: &Context) -> Result<Installation, Failure> {
         let program = std::env::current_exe().map_err(|error| SysError::new("find", *b"lifeboat", error))?;
         let config = settings::locate(context.global.config.as_deref(), &context.environment)
             .and_then(|path| std::path::absolute(path).ok());
@@ -173,8 +178,7 @@ impl Place {
     /// Whether the task has a line in the crontab or all of its files, whatever they contain.
     fn has(&self, task: &Task, context: &Context) -> bool {
         if self.is_crontab() {
-            let start = format!(" schedule run {} ", task.name);
-            return crontab().lines().any(|line| !line.starts_with('#') && line.contains(&start));
+            return crontab().tasks().contains(&task.name);
         }
         let has_files = |place: &Place| {
             place
@@ -224,8 +228,12 @@ impl Place {
         }
         if self.is_crontab() {
             let listed = crontab();
-            let is_there = |line: &str| line.starts_with('#') || listed.lines().any(|one| one == line);
-            return Ok(if files.iter().all(|(_, text)| text.lines().all(is_there)) { "yes" } else { "no" });
+            return Ok(match program_of(&listed.text_of(&task.name)) {
+                Some(program) if !program.exists() || self.lacks_cron() => "inactive",
+                Some(_) if files.iter().all(|(_, text)| listed.has(text)) => "yes",
+                Some(_) if self.expect_ours(context).is_ok() => "outdated",
+                _ => "no",
+            });
         }
         let present =
             files.iter().map(|(name, text)| Some(fs::read_to_string(self.dir.join(name)).ok()? == *text));
@@ -264,8 +272,10 @@ impl Place {
             let name = fs::read_to_string(process.path().join("comm")).unwrap_or_default();
             matches!(name.trim(), "cron" | "crond")
         };
+        // With hidepid, a user sees none of root's processes.
         self.is_live
             && self.scheduler == Scheduler::Cron
+            && (self.is_root || fs::read("/proc/1/comm").is_ok())
             && !fs::read_dir("/proc").into_iter().flatten().flatten().any(is_cron)
     }
 
@@ -320,15 +330,9 @@ impl Place {
     }
 }
 
-/// The user's crontab; empty if there is none.
-fn crontab() -> String {
-    let listed = Invocation::new("crontab", ["-l"]).run(Input::Nothing, None);
-    listed.map(|listed| listed.text()).unwrap_or_default()
-}
-
-/// Whether the user's crontab starts a task.
-fn has_own_lines() -> bool {
-    crontab().lines().any(|line| !line.starts_with('#') && program_of(line).is_some())
+/// The user's crontab; empty if it cannot be read.
+fn crontab() -> Crontab {
+    Crontab::read().unwrap_or_default()
 }
 
 fn runs_systemd() -> bool {
@@ -359,12 +363,42 @@ fn changed(place: &Place, tasks: &[&Task], context: &Context) -> Result<Vec<(Pat
     Ok(changed)
 }
 
+/// Writes the `chosen` tasks, and removes those that are gone; returns whether anything has changed.
+fn update(
+    place: &Place,
+    chosen: &[&Task],
+    is_gone: &dyn Fn(&str) -> bool,
+    context: &Context,
+) -> Result<bool, Failure> {
+    if place.is_crontab() {
+        let before = Crontab::read()?;
+        let mut crontab = before.clone();
+        crontab.remove(is_gone);
+        for task in chosen {
+            place.files(task, context)?.iter().for_each(|(_, text)| crontab.set(&task.name, text));
+        }
+        if crontab != before {
+            crontab.write()?;
+            context.output.text("changed your crontab\n")?;
+        }
+        return Ok(crontab != before);
+    }
+    let changed = changed(place, chosen, context)?;
+    let gone: Vec<_> = place.own().into_iter().filter(|(_, task)| is_gone(task)).collect();
+    fs::create_dir_all(&place.dir).map_err(|error| SysError::at("create", &place.dir, error))?;
+    for (path, text) in &changed {
+        atomic_write_with(path, |file| {
+            file.set_permissions(Permissions::from_mode(0o644))?;
+            file.write_all(text.as_bytes())
+        })?;
+        context.output.text(&format!("wrote {}\n", escape::path(path)))?;
+    }
+    place.clear(&gone, context)?;
+    Ok(!changed.is_empty() || !gone.is_empty())
+}
+
 /// Updates the files according to the configuration. Tasks that were not selected are not changed.
 pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> CommandResult {
-    if place.is_crontab() {
-        return Err(Failure::usage("with cron, only root can install schedules")
-            .hint("`lifeboat schedule print --with cron` prints lines for `crontab -e`"));
-    }
     let other = place.other();
     other.iter().chain([place]).try_for_each(|place| place.expect_ours(context))?;
     let chosen: Vec<&Task> = tasks.iter().filter(|(_, is_chosen)| *is_chosen).map(|(task, _)| task).collect();
@@ -375,23 +409,14 @@ pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> Comm
     for task in &chosen {
         disks::remember(context, &repository_of(task, context)?);
     }
-    let changed = changed(place, &chosen, context)?;
+
     create_private_dir(&context.cache_dir()?)?;
     last_valid::save(context);
-    let is_gone = |(_, name): &(PathBuf, String)| !tasks.iter().any(|(task, _)| task.name == *name);
-    let gone: Vec<_> = place.own().into_iter().filter(is_gone).collect();
-    fs::create_dir_all(&place.dir).map_err(|error| SysError::at("create", &place.dir, error))?;
-    for (path, text) in &changed {
-        atomic_write_with(path, |file| {
-            file.set_permissions(Permissions::from_mode(0o644))?;
-            file.write_all(text.as_bytes())
-        })?;
-        context.output.text(&format!("wrote {}\n", escape::path(path)))?;
-    }
-    place.clear(&gone, context)?;
-    place.forget(|name| tasks.iter().all(|(task, _)| task.name != name), context);
+    let is_gone = |name: &str| tasks.iter().all(|(task, _)| task.name != name);
+    let has_changed = update(place, &chosen, &is_gone, context)?;
+    place.forget(is_gone, context);
     place.remember(chosen.iter().copied(), context);
-    let was_active = changed.is_empty() && chosen.iter().all(|task| place.is_active(task));
+    let was_active = !has_changed && chosen.iter().all(|task| place.is_active(task));
     place.systemctl(&["daemon-reload"])?;
     let timers: Vec<String> = chosen.iter().map(|task| format!("lifeboat-{}.timer", task.name)).collect();
     place.systemctl(
@@ -403,19 +428,19 @@ pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> Comm
     }
     if let Some(other) = other {
         let mut replaced = other.own();
-        replaced.retain(|file| is_gone(file) || chosen.iter().any(|task| task.name == file.1));
+        replaced.retain(|file| is_gone(&file.1) || chosen.iter().any(|task| task.name == file.1));
         other.clear(&replaced, context)?;
         other.systemctl(&["daemon-reload"])?;
     }
     needs::warn(&chosen, !place.credentials().is_empty(), context)?;
-    if changed.is_empty() && gone.is_empty() {
+    if !has_changed {
         context.output.note(if was_active {
             "everything is already installed"
         } else {
             "started the timers"
         });
     }
-    if place.is_live && !place.is_root {
+    if place.is_live && !place.is_root && !place.is_crontab() {
         context.output.note(
             "a user's timers run only while that user is logged in; `loginctl enable-linger` keeps them \
              running",
@@ -426,17 +451,13 @@ pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> Comm
 
 /// Removes the files of both schedulers, unless one is named.
 pub fn remove(place: &Place, args: &PlaceArgs, context: &Context) -> CommandResult {
-    if place.is_crontab() && place.has_any() {
-        return Err(Failure::usage("the schedule is in your crontab, which Lifeboat does not change")
-            .hint("delete its lines with `crontab -e`"));
-    }
     let (names, other) = (&args.names, place.other().filter(|_| args.with.is_none()));
     let places = || other.iter().chain([place]);
     places().try_for_each(|place| place.expect_ours(context))?;
-    let own: Vec<_> = places().flat_map(Place::own).collect();
+    let own: Vec<_> = places().flat_map(Place::texts).collect();
     let is_known = |name: &String| {
         let lost = [name.clone(), format!("backup-{}", plain(name))];
-        own.iter().any(|(_, task)| is_selected(name, task))
+        own.iter().any(|(task, _)| is_selected(name, task))
             || lost.iter().any(|task| *task == plain(task) && installed::has(task, context))
     };
     if let Some(name) = names.iter().find(|name| !is_known(name)) {
@@ -452,8 +473,7 @@ pub fn remove(place: &Place, args: &PlaceArgs, context: &Context) -> CommandResu
         return Ok(Outcome::Done);
     }
     for place in places() {
-        let chosen: Vec<_> = place.own().into_iter().filter(|(_, task)| is_chosen(task)).collect();
-        place.clear(&chosen, context)?;
+        update(place, &[], &is_chosen, context)?;
         place.systemctl(&["daemon-reload"])?;
     }
     Ok(Outcome::Done)

@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use crate::base::role::Role;
 use crate::cli::asking::answer;
 use crate::cli::commands::setup::join::{self, Rights};
+use crate::cli::commands::setup::restic::Restic;
 use crate::cli::commands::setup::work::OwnKey;
-use crate::cli::commands::setup::{Args, bucket, machine, servers};
+use crate::cli::commands::setup::{Args, bucket, machine, rules, servers};
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::joining::Invitation;
@@ -16,6 +17,8 @@ use crate::cli::secrets;
 use crate::cli::secrets::TRIES;
 use crate::cli::settings::HOOK_FILE;
 use crate::cli::settings::model::{JobSettings, Settings};
+use crate::cli::settings::retention::RetentionSettings;
+use crate::notify::channel::url::{channel_type, is_like_ping};
 use crate::schedule::calendar::{Calendar, EXPECTED};
 use crate::store::{check_url, directory_of};
 use crate::sys::file::absolute;
@@ -25,6 +28,8 @@ use crate::text::escape;
 const USUAL_SOURCES: [&str; 4] = ["/etc", "/home", "/root", "/srv"];
 const USUAL_SCHEDULE: &str = "daily 02:17";
 pub const NEVER: &str = "never";
+/// The types of channel that need nothing but a URL.
+pub const HOOK_TYPES: [&str; 5] = ["webhook", "healthchecks", "slack", "discord", "teams"];
 /// The start of a configuration that `setup` has written.
 pub const MARK: &str = "# Made by `lifeboat setup`";
 
@@ -32,7 +37,7 @@ pub const MARK: &str = "# Made by `lifeboat setup`";
 enum Recipients {
     Nobody,
     Mail { address: String, server: String },
-    Hook(String),
+    Hook { url: String, kind: &'static str },
 }
 
 impl Recipients {
@@ -40,7 +45,7 @@ impl Recipients {
         match text {
             "nobody" => Ok(Recipients::Nobody),
             _ if text.starts_with("https://") || text.starts_with("http://") => {
-                Ok(Recipients::Hook(text.into()))
+                Ok(Recipients::Hook { url: text.into(), kind: "webhook" })
             }
             _ if text.contains('@') => Ok(Recipients::Mail { address: text.into(), server: String::new() }),
             _ => Err(Failure::usage(format!("{text} is neither a mail address nor a URL nor `nobody`"))),
@@ -55,6 +60,30 @@ struct Person<'a> {
 }
 
 impl Person<'_> {
+    /// The type of channel for `url`. A wrong guess does harm: a heartbeat service takes any request for a success.
+    fn hook_type(&self, url: &str, given: Option<&str>) -> Result<&'static str, Failure> {
+        let given = given.or(channel_type(url));
+        if given.is_none() && url.contains("/api/push/") {
+            return Err(Failure::usage(
+                "that is a push address of Uptime Kuma, which would take an alarm for a success",
+            )
+            .hint("give a mail address, a webhook, or the ping address of Healthchecks"));
+        }
+        let (guess, all) =
+            (if is_like_ping(url) { "healthchecks" } else { "webhook" }, HOOK_TYPES.join(", "));
+        if given.is_none() && self.is_absent {
+            self.context.output.warning(match guess {
+"webhook" => "the address of --tell is assumed to be a webhook, which gets alarms as JSON. A heartbeat service \
+                     would count those as successes; --tell-as names the kind",
+_ => "the address of --tell is assumed to be a ping address of Healthchecks; --tell-as names the kind",
+});
+        }
+        self.ask(given, &format!("What kind of address is that: {all}"), guess, |typed| {
+            let known = HOOK_TYPES.into_iter().find(|kind| kind.eq_ignore_ascii_case(typed));
+            known.ok_or_else(|| Failure::usage(format!("{typed} is none of {all}")))
+        })
+    }
+
     /// Parses the `given` option, or else asks until the answer is valid.
     fn ask<T>(
         &self,
@@ -89,9 +118,11 @@ pub struct Answers {
     pub rights: Rights,
     /// More lines for `[repository.main]`, from the file for joining.
     joined: String,
-    sources: Vec<PathBuf>,
-    /// More lines for the job, if it saves the whole machine.
-    machine: String,
+    pub sources: Vec<PathBuf>,
+    /// What restic has saved, and is not on this machine.
+    pub absent: Vec<PathBuf>,
+    /// More lines for the job: what it leaves out and keeps.
+    rules: String,
     recipients: Recipients,
     schedule: String,
     /// The job's tables for the database servers that are dumped.
@@ -103,12 +134,19 @@ impl Answers {
     pub fn ask(
         args: &Args,
         invitation: Option<&Invitation>,
+        restic: Option<&Restic>,
         path: &Path,
         context: &Context,
     ) -> Result<Self, Failure> {
         let person = Person { is_absent: args.yes, context };
+        let is_named = args.whole_machine || !args.sources.is_empty();
+        let habits = restic.map(|restic| restic.habits(is_named, context)).transpose()?.unwrap_or_default();
+        let (mut excludes, retention) =
+            (rules::checked(&args.excludes, context)?, rules::retention_line(&args.retention)?);
+        excludes.exclude.splice(..0, habits.excludes);
         let sources = match args.sources.as_slice() {
             _ if args.whole_machine => None,
+            [] if restic.is_some() => Some(habits.sources),
             [] => {
                 let offer =
                     if context.environment.is_root { ", or `machine` for the whole machine" } else { "" };
@@ -127,14 +165,12 @@ impl Answers {
             None => context.repository(None).ok().map(|choice| choice.url),
         };
         let question = "Where to: a directory on another disk, sftp://USER@HOST/PATH, or s3://BUCKET/PREFIX";
-        let url = person.ask(url.as_deref(), question, "", |typed| address(typed, context))?;
+        let usual = restic.and_then(Restic::neighbour).unwrap_or_default();
+        let url = person.ask(url.as_deref(), question, &usual, |typed| address(typed, context))?;
         let url = bucket::with_shell_options(url);
         let is_machine = sources.is_none();
-        let (sources, machine) = match sources {
-            Some(sources) => (sources, String::new()),
-            None => machine::job(&url, context)?,
-        };
-        let question = "Who is notified of failures: a mail address, the URL of a webhook, or nobody";
+        let sources = sources.map_or_else(|| machine::job(&url, &mut excludes, context), Ok)?;
+        let question = "Who is notified of failures: a mail address, the URL of a webhook or ping, or nobody";
         let mut recipients = person.ask(
             args.tell.as_deref().or(invitation.map(|_| "nobody")),
             question,
@@ -144,6 +180,9 @@ impl Answers {
         if let Recipients::Mail { server, .. } = &mut recipients {
             let (given, question) = (args.mail_server.as_deref(), "The mail server, as HOST:PORT");
             *server = person.ask(given, question, "localhost:25", |typed| Ok(typed.to_owned()))?;
+        }
+        if let Recipients::Hook { url, kind } = &mut recipients {
+            *kind = person.hook_type(url, args.tell_as.as_deref())?;
         }
         let schedule = person.ask(args.schedule.as_deref(), "When", USUAL_SCHEDULE, |typed| {
             if typed != NEVER {
@@ -169,11 +208,20 @@ impl Answers {
             Some(invitation) => join::admitted(invitation, &url, &key, context)?,
             None => join::rights(&url, &key, context)?,
         };
+        let mut rules =
+            if is_machine { "system = true\n" } else { "" }.to_owned() + &rules::exclude_lines(&excludes);
+        if rights.role >= Role::Maintainer {
+            rules += &retention;
+        } else if args.retention != RetentionSettings::default() {
+            return Err(Failure::usage("a writer's key cannot forget snapshots").hint(
+                "set the retention on the machine that maintains the repository; see lifeboat-fleet(7)",
+            ));
+        }
         let joined = invitation.map(Invitation::settings).unwrap_or_default();
         let args = &Args { dump_databases: args.dump_databases || is_machine && args.yes, ..args.clone() };
         let databases = servers::offer(args, "files", &sources, context)?;
-        let path = path.to_owned();
-        Ok(Self { path, url, key, rights, joined, sources, machine, recipients, schedule, databases })
+        let (path, absent) = (path.to_owned(), habits.absent);
+        Ok(Self { path, url, key, rights, joined, sources, absent, rules, recipients, schedule, databases })
     }
 
     /// A source on the same file system as the repository, if there is one.
@@ -192,7 +240,7 @@ impl Answers {
     /// The file with the webhook's URL, which is a secret and does not belong in the configuration.
     pub fn hook(&self) -> Option<(PathBuf, String)> {
         match &self.recipients {
-            Recipients::Hook(url) => Some((self.path.with_file_name(HOOK_FILE), url.clone())),
+            Recipients::Hook { url, .. } => Some((self.path.with_file_name(HOOK_FILE), url.clone())),
             _ => None,
         }
     }
@@ -206,7 +254,7 @@ impl Answers {
         let line = |role: Role, line: &'static str| if self.rights.role >= role { line } else { "" };
         let mut text = format!(
             "{MARK}; `lifeboat man lifeboat.toml` explains every key.\n\
-             {}[repository.main]\nurl = {}\n{} = {}\n{}\n[job.files]\nsources = [{}]\n{}{}",
+             {}[repository.main]\nurl = {}\n{} = {}\n{}\n[job.files]\nsources = [{}]\n{}",
             host.unwrap_or_default(),
             quoted(&self.url),
             match self.key {
@@ -216,8 +264,7 @@ impl Answers {
             path(self.key.path()),
             self.joined,
             sources.join(", "),
-            self.machine,
-            line(Role::Maintainer, "retention = { keep_daily = 14, keep_weekly = 8, keep_monthly = 12 }\n"),
+            self.rules,
         );
         // Writing to a string cannot fail, here and below.
         if self.is_scheduled() {
@@ -234,12 +281,11 @@ impl Answers {
                      email = {address}\nchannels = [\"mail\"]\n"
                 )
             }
-            Recipients::Hook(url) => {
-                let kind = crate::notify::channel::url::channel_type(url);
+            Recipients::Hook { kind, .. } => {
                 let file =
                     self.hook().map(|(file, _)| format!("file:{}", file.display())).unwrap_or_default();
                 let channel = format!("type = \"{kind}\"\nurl = {}\n", quoted(&file));
-                if kind == "healthchecks" {
+                if *kind == "healthchecks" {
                     // Only backups send heartbeats, so that a successful check cannot mask a missing backup.
                     text.push_str("notify = { to = [\"heartbeat\"] }\n");
                     format!("{channel}every = false\n\n[channel.heartbeat]\n{channel}")
@@ -275,7 +321,7 @@ pub fn source_beside<'a>(url: &str, mut sources: impl Iterator<Item = &'a PathBu
 
 /// The webhook's secret file and its new contents, if the file is missing and --tell gives a URL.
 pub fn replacement_hook(args: &Args, settings: &Settings) -> Option<(PathBuf, String)> {
-    let Ok(Recipients::Hook(url)) = Recipients::parse(args.tell.as_ref()?) else { return None };
+    let Ok(Recipients::Hook { url, .. }) = Recipients::parse(args.tell.as_ref()?) else { return None };
     let (_, file) = settings.lost_secrets().into_iter().find(|(_, file)| file.ends_with(HOOK_FILE))?;
     Some((file, url))
 }
@@ -303,15 +349,26 @@ pub fn refuse_changes(args: &Args, path: &Path, context: &Context) -> Result<(),
             || secrets::read_file(&path.with_file_name(HOOK_FILE), "secret")
                 .is_ok_and(|url| url.expose().trim() == whom)
     };
-    let has_server =
-        |server: &String| crate::cli::settings::read(path).is_ok_and(|text| text.contains(server));
+    let mentions = |word: &String| crate::cli::settings::read(path).is_ok_and(|text| text.contains(word));
     let runs = |when: &String| when == NEVER || jobs().any(|job| job.schedule.as_ref() == Some(when));
+    let excludes = rules::checked(&args.excludes, context)?;
     let options = [
         ("PATH", sources.iter().all(|source| jobs().any(|job| job.sources.contains(source)))),
         ("--whole-machine", !args.whole_machine || jobs().any(JobSettings::is_whole_machine)),
         ("--repo", context.global.repo.as_ref().is_none_or(has_repository)),
         ("--tell", args.tell.as_ref().is_none_or(tells)),
-        ("--mail-server", args.mail_server.as_ref().is_none_or(has_server)),
+        (
+            "--exclude",
+            rules::exclude_lines(&excludes).is_empty()
+                || jobs().any(|job| rules::has_excludes(job, &excludes)),
+        ),
+        (
+            "--keep-…",
+            args.retention == RetentionSettings::default()
+                || jobs().any(|job| job.retention == args.retention),
+        ),
+        ("--tell-as", args.tell_as.as_ref().is_none_or(|kind| mentions(&quoted(kind)))),
+        ("--mail-server", args.mail_server.as_ref().is_none_or(mentions)),
         ("--schedule", args.schedule.as_ref().is_none_or(runs)),
     ];
     let Some((option, _)) = options.iter().find(|(_, is_same)| !is_same) else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! Gives a recovered machine a key of its own, in place of the one that was lost with the old machine.
+//! Gives a machine a key of its own for a repository that exists, as after a recovery.
 //!
 //! The key file is written only after the repository has accepted the key, so an interrupted step is redone
 //! on the next run.
@@ -104,8 +104,14 @@ pub fn replace(key: &OwnKey, names: &[String], context: &Context) -> Result<(), 
     if let Some(identity) = identity {
         create_private(path, identity.to_secret_text().expose().as_bytes())?;
     }
-    context.output.note("The lost key is still valid: see `lifeboat key list`, and `lifeboat key remove`.");
-    names.iter().try_for_each(|name| leave_kit(&context.settings()?.repository[name], path, context))
+    let settings = context.settings()?;
+    for repository in names.iter().filter_map(|name| settings.repository.get(name)) {
+        context
+            .output
+            .note("The lost key is still valid: see `lifeboat key list`, and `lifeboat key remove`.");
+        leave_kit(repository, path, context)?;
+    }
+    Ok(())
 }
 
 /// Removes the `passphrase_file` that `kit open` added, so that the configuration uses `identity`.

@@ -1,7 +1,9 @@
 //! Decides whether a kit has to be made or renewed, and with which key.
 
 use std::ffi::OsString;
+use std::path::{Path, PathBuf};
 
+use crate::cli::choosing::own_host;
 use crate::cli::commands::setup::Args;
 use crate::cli::commands::setup::answers::Answers;
 use crate::cli::commands::setup::work::{OwnKey, Step, Work};
@@ -13,6 +15,7 @@ use crate::cli::secrets::OtherKeys;
 use crate::cli::settings::model::JobSettings;
 use crate::repo::open::stores::Expect;
 use crate::sys::file::absolute;
+use crate::text::escape;
 
 /// The step that creates the kit; `None` if the last kit is valid, up to date and matches the options.
 pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Result<Option<Step>, Failure> {
@@ -24,9 +27,11 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
         new.new_passphrase || new.new_passphrase_file.is_some() || new.new_passphrase_command.is_some();
     let last = if answers.is_none() { last(args, context) } else { None };
     let mut words: Vec<OsString> = ["kit", "create"].map(Into::into).to_vec();
-    if let Some(path) = args.kit.as_ref().or(last.as_ref().map(|(note, _)| &note.archive)) {
-        words.extend(["--output".into(), path.into()]);
-    }
+    let path = match args.kit.as_ref().or(last.as_ref().map(|(note, _)| &note.archive)) {
+        Some(path) => Some(path.clone()),
+        None => place_apart(answers, context)?,
+    };
+    words.extend(path.iter().flat_map(|path| ["--output".into(), path.into()]));
     if let Some((note, archive)) = &last {
         words.extend(["--repo".into(), (&note.repository).into()]);
         let (sharing, is_inside) = (archive.manifest.sharing, archive.passphrase.is_some());
@@ -40,6 +45,12 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
                 .map(|_| Step { what: "renew the kit".into(), work: Work::Kit(words) }));
         }
     }
+    if let Some(path) = args.kit.as_ref().filter(|path| is_in_source(&absolute(path), answers, context)) {
+        context.output.warning(&format!(
+            "{} is inside a source: move the kit away, or it is backed up",
+            escape::path(path)
+        ));
+    }
     words.push("--print".into());
     if let Some(sharing) = key.shares {
         words.extend(["--shares".into(), format!("{}/{}", sharing.needed, sharing.total).into()]);
@@ -50,6 +61,26 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
     }
     let what = "make the kit for recovering on a new machine".into();
     Ok(Some(Step { what, work: Work::Kit(words) }))
+}
+
+/// Where the kit goes if the working directory is in a source. No backup takes the state directory.
+fn place_apart(answers: Option<&Answers>, context: &Context) -> Result<Option<PathBuf>, Failure> {
+    if !is_in_source(Path::new("."), answers, context) {
+        return Ok(None);
+    }
+    let home = context
+        .environment
+        .path("HOME")
+        .filter(|home| home.is_dir() && !is_in_source(home, answers, context));
+    let name = format!("{}-{}.tar", kits::FOLDER, own_host(context)?);
+    Ok(Some(home.map_or_else(|| context.state_dir(), Ok)?.join(name)))
+}
+
+fn is_in_source(path: &Path, answers: Option<&Answers>, context: &Context) -> bool {
+    let jobs = context.settings().into_iter().flat_map(|settings| settings.job.values());
+    let sources = jobs.map(|job| &job.sources).chain(answers.map(|answers| &answers.sources)).flatten();
+    let real = path.ancestors().find_map(|path| path.canonicalize().ok()).unwrap_or_default();
+    sources.filter_map(|source| source.canonicalize().ok()).any(|source| real.starts_with(source))
 }
 
 /// This machine's last kit, if it still exists and `--kit` does not name another file.

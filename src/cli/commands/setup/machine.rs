@@ -4,9 +4,10 @@ use std::path::{Path, PathBuf};
 
 use crate::base::monitor::Silent;
 use crate::base::time::Clock as _;
+use crate::cli::commands::backup::excludes::ExcludeArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::plan::file::render::quoted;
+
 use crate::restore::options::literal_pattern;
 use crate::store::directory_of;
 use crate::sys::clock::SystemClock;
@@ -17,11 +18,11 @@ use crate::text::escape;
 /// What is only of use until the next boot.
 const PASSING: [&str; 3] = ["/tmp/*", "/var/tmp/*", "/run/*"];
 
-/// The sources of the job, and its further lines, for the repository at `url`.
+/// The sources of the job, for the repository at `url`; adds what it leaves out to `rules`.
 ///
 /// Each local file system is named, and no other is entered: so shares stay out, and a disk that is added later makes
 /// the backup partial until somebody has decided about it.
-pub fn job(url: &str, context: &Context) -> Result<(Vec<PathBuf>, String), Failure> {
+pub fn job(url: &str, rules: &mut ExcludeArgs, context: &Context) -> Result<Vec<PathBuf>, Failure> {
     if !context.environment.is_root {
         return Err(Failure::usage("backing up the whole machine needs root"));
     }
@@ -64,9 +65,7 @@ pub fn job(url: &str, context: &Context) -> Result<(Vec<PathBuf>, String), Failu
                 .filter(|one| !PASSING.contains(&one.as_str()) && !one.starts_with("//")),
         );
     }
-    let exclude: Vec<String> = exclude.iter().map(|pattern| quoted(pattern)).collect();
-    Ok((
-        sources,
-        format!("system = true\none_file_system = {}\nexclude = [{}]\n", !has_subvolumes, exclude.join(", ")),
-    ))
+    rules.exclude.splice(..0, exclude);
+    rules.one_file_system |= !has_subvolumes;
+    Ok(sources)
 }

@@ -1,15 +1,18 @@
 //! Finds the missing steps on this machine, and runs them.
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
 use crate::cli::commands::bootstrap::destination;
 use crate::cli::commands::schedule;
+use crate::cli::commands::schedule::trial::{self, Trial};
 use crate::cli::commands::setup::answers::{Answers, MARK, NEVER, replacement_hook};
 use crate::cli::commands::setup::call::call;
 use crate::cli::commands::setup::key::recipient;
+use crate::cli::commands::setup::restic::{self, Restic};
 use crate::cli::commands::setup::work::{OwnKey, Step, Work};
 use crate::cli::commands::setup::{Args, bucket, compare, expect_secrets, join, key, kit, replacement};
 use crate::cli::context::Context;
@@ -18,22 +21,32 @@ use crate::cli::opening;
 use crate::cli::published::RECOVERED;
 use crate::cli::secrets::OtherKeys;
 use crate::cli::settings::repository::RepositorySettings;
+use crate::cli::stating::has_key;
 use crate::crypto::x25519::Identity;
 use crate::health::record::Records;
 use crate::repo::config::ConfigError;
 use crate::repo::config::site::{Site, recognise};
 use crate::sys::child::Ending;
 use crate::sys::command::Input;
+use crate::sys::file::remove_if_present;
 use crate::sys::file::{atomic_write, create_private, create_private_dir};
+use crate::sys::terminal;
 use crate::text::escape;
 
 /// Marker file in the state directory, written once a test message has been delivered.
 const FIRST_MESSAGE: &str = "first-message";
+/// Marker file in the state directory, while the schedule has yet to prove itself.
+const UNTRIED: &str = "untried-schedule";
 /// Exit statuses of a backup that is usable but incomplete.
 const IN_PART: [i32; 2] = [3, 6];
 
 /// All missing steps, in order. `context` has the existing configuration, or an empty one.
-pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Result<Vec<Step>, Failure> {
+pub fn missing(
+    args: &Args,
+    answers: Option<&Answers>,
+    restic: Option<&Restic>,
+    context: &Context,
+) -> Result<Vec<Step>, Failure> {
     let settings = context.settings()?;
     let state = context.state_dir()?;
     let records = Records::open(&state);
@@ -82,6 +95,9 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
     if let Some(hook) = hook {
         add(format!("write {}", escape::path(&hook.0)), Work::Files(vec![hook]));
     }
+    if let Some(Step { what, work }) = restic.map(Restic::step) {
+        add(what, work);
+    }
     let planned = answers.map(|_| "files".to_owned());
     for job in settings.job.keys().filter(is_new).chain(&planned) {
         add(format!("back up {job}"), Work::Backup(job.clone()));
@@ -113,6 +129,12 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
         add("send a test message".into(), Work::Message);
     }
     steps.extend(kit);
+    let is_untried =
+        state.join(UNTRIED).exists() && args.schedule.as_deref() != Some(NEVER) && schedule::has_any(context);
+    if is_scheduled || is_untried {
+        steps
+            .push(Step { what: "run the scheduled backups as the scheduler will".into(), work: Work::Trial });
+    }
     Ok(steps)
 }
 
@@ -146,8 +168,18 @@ fn repository_steps(url: &str, key: Option<&OwnKey>, context: &Context) -> Resul
     let no_key = key.map(OwnKey::path).filter(|path| !path.exists());
     let has_repository = has_repository(url, context)?;
     if no_key.is_some() && has_repository {
+        if let Some(own @ OwnKey::Identity(path)) = key
+            && (terminal::is_attended() || has_key(&context.other_repository(url, &OtherKeys::default())?))
+        {
+            let what = format!(
+                "open {url} with its passphrase, and add a key for this machine in {}",
+                escape::path(path)
+            );
+            return Ok(vec![Step { what, work: Work::NewKey(own.clone(), vec![url.to_owned()]) }]);
+        }
         let text = format!("there is already a repository at {}, and no key for it", escape::text(url));
-        return Err(Failure::usage(text).hint("name its key with --identity FILE; see lifeboat-keys(7)"));
+        return Err(Failure::usage(text)
+            .hint("give its passphrase with --passphrase-file FILE, or its key with --identity FILE"));
     }
     let new_key = no_key.map(|path| Step {
         what: format!("make a key in {}", escape::path(path)),
@@ -203,7 +235,28 @@ impl Step {
                 init(words, context)?;
             }
             Work::NewKey(own, repositories) => key::replace(own, repositories, context)?,
+            Work::Import(url, password) => {
+                let note = leave_note(restic::UNFINISHED, url, context)?;
+                let mut words: Vec<OsString> = ["import", "restic", url].map(Into::into).to_vec();
+                // A file cannot hold blanks at the ends; such a password is in a variable, or is asked for again.
+                if !password.is_empty() && password.trim_ascii() == &password[..] {
+                    words.push("--password-file=/dev/stdin".into());
+                }
+                words.extend(password.is_empty().then(|| "--insecure-no-password".into()));
+                let is_complete = run(words, Input::Bytes(password), context)?;
+                remove_if_present(&note)?;
+                return Ok(is_complete);
+            }
+            Work::Trial => {
+                bucket::expect_access(context)?;
+                let trial = trial::run(context)?;
+                if trial != Trial::Postponed {
+                    remove_if_present(&context.state_dir()?.join(UNTRIED))?;
+                }
+                return Ok(trial == Trial::Complete);
+            }
             Work::Schedule => {
+                leave_note(UNTRIED, "", context)?;
                 let installed =
                     run(["schedule", "install"].map(Into::into).to_vec(), Input::Nothing, context);
                 return installed.map_err(|failure| failure.hint("`--schedule never` leaves this step out"));
@@ -232,6 +285,14 @@ impl Step {
         }
         Ok(true)
     }
+}
+
+/// Writes the file `name` in the state directory, from which the next run learns that a step is unfinished.
+fn leave_note(name: &str, text: &str, context: &Context) -> Result<PathBuf, Failure> {
+    let state = context.state_dir()?;
+    create_private_dir(&state)?;
+    atomic_write(&state.join(name), text.as_bytes())?;
+    Ok(state.join(name))
 }
 
 /// Runs `init` and shows its output.

@@ -3,6 +3,8 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use zeroize::Zeroizing;
+
 /// The file that opens the repository on this machine.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum OwnKey {
@@ -31,9 +33,13 @@ pub enum Work {
     Key(PathBuf),
     /// Creates a repository at this URL, with the given key or else the configured key.
     Repository(String, Option<OwnKey>),
-    /// Replaces a lost key of these repositories.
+    /// Gives this machine a key for these repositories, which exist.
     NewKey(OwnKey, Vec<String>),
+    /// Imports restic's repository at this address, which has this password.
+    Import(String, Zeroizing<Vec<u8>>),
     Schedule,
+    /// Runs the scheduled backups in the scheduler's environment.
+    Trial,
     /// Sends a test message.
     Message,
     Files(Vec<(PathBuf, String)>),

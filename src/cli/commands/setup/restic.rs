@@ -1,0 +1,175 @@
+//! Takes over from restic: finds out from its snapshots what this machine backs up, and imports them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use zeroize::Zeroizing;
+
+use crate::cli::choosing::own_host;
+use crate::cli::commands::import::restic as import;
+use crate::cli::commands::setup::Args;
+use crate::cli::commands::setup::work::{Step, Work};
+use crate::cli::context::Context;
+use crate::cli::exit::Failure;
+use crate::filter::check_pattern;
+use crate::remake::import::restic::listing::{Listing, Original};
+use crate::store::directory_of;
+use crate::sys::file::{absolute, read_text};
+use crate::text::{escape, format};
+
+/// File in the state directory, with restic's address, until the import has succeeded.
+pub const UNFINISHED: &str = "unfinished-import";
+/// Paths that restic has not saved for this long, while it saved others, were given up. Monthly jobs still count.
+const GIVEN_UP_SECONDS: i64 = 35 * 86_400;
+const NAME_THEM: &str = "name what to back up, as in `lifeboat setup /etc /home --from-restic …`";
+
+pub struct Restic {
+    url: String,
+    password: Zeroizing<Vec<u8>>,
+    listing: Listing,
+}
+
+/// What restic backs up on this machine.
+#[derive(Default)]
+pub struct Habits {
+    pub sources: Vec<PathBuf>,
+    pub excludes: Vec<String>,
+    /// Paths that are not on this machine, such as the name of a dump from standard input.
+    pub absent: Vec<PathBuf>,
+}
+
+impl Restic {
+    /// Opens the repository of `--from-restic`, or that of an import which an earlier run has not finished.
+    pub fn open(args: &Args, context: &Context) -> Result<Option<Self>, Failure> {
+        let note = context.state_dir()?.join(UNFINISHED);
+        let Some(from) = args.from_restic.clone().or_else(|| read_text(&note, 1 << 16).ok()) else {
+            return Ok(None);
+        };
+        let given = import::Args {
+            from: Some(from),
+            password_file: args.restic_password_file.clone(),
+            ..import::Args::default()
+        };
+        let open = || {
+            let (url, locked) = import::find(&given, context)?;
+            let hint = "give restic's password in RESTIC_PASSWORD, or with --restic-password-file";
+            let password = import::password(&given, context).map_err(|failure| failure.hint(hint))?;
+            let listing = Listing::read(&locked.open(&password)?)?;
+            let url = directory_of(&url)
+                .map_or(url, |directory| absolute(directory).to_string_lossy().into_owned());
+            Ok(Some(Self { url, password, listing }))
+        };
+        open().map_err(|failure: Failure| match args.from_restic {
+            Some(_) => failure,
+            None => failure
+                .also_hint(&format!("to give up the unfinished import, delete {}", escape::path(&note))),
+        })
+    }
+
+    /// A place beside restic's repository; `None` if that is all of a bucket, an account or a disk.
+    pub fn neighbour(&self) -> Option<String> {
+        let (place, options) = self.url.split_at(self.url.find('?').unwrap_or(self.url.len()));
+        let place = place.trim_end_matches('/');
+        let (_, name) = match place.split_once("://") {
+            Some((_, rest)) => rest.rsplit_once('/'),
+            None => place.rsplit_once(['/', ':']),
+        }?;
+        let device = |path: &Path| Some(path.symlink_metadata().ok().filter(|found| found.is_dir())?.dev());
+        let is_disk = directory_of(place)
+            .is_some_and(|own| device(&own) != own.parent().and_then(|above| device(&above.join("."))));
+        (!["", "~", ".", ".."].contains(&name) && !is_disk).then(|| format!("{place}-lifeboat{options}"))
+    }
+
+    pub fn step(&self) -> Step {
+        let count = format::counted(self.listing.snapshots.len() as u64, "snapshot", "snapshots");
+        Step {
+            what: format!("import {count} of restic"),
+            work: Work::Import(self.url.clone(), self.password.clone()),
+        }
+    }
+
+    /// The sources and excludes of this machine's recent snapshots. `named` sources take the place of those.
+    pub fn habits(&self, named: bool, context: &Context) -> Result<Habits, Failure> {
+        let own = match self.own_snapshots(context) {
+            Err(_) if named => Vec::new(),
+            own => own?,
+        };
+        let newest = own.last().map_or(0, |one| one.time.seconds);
+        let series: BTreeMap<&[String], &Original> =
+            own.into_iter().map(|one| (&one.paths[..], one)).collect();
+        let (recent, old): (Vec<&Original>, Vec<&Original>) =
+            series.into_values().partition(|one| newest - one.time.seconds < GIVEN_UP_SECONDS);
+        let mut habits = Habits { excludes: common_excludes(&recent, context), ..Habits::default() };
+        if named {
+            return Ok(habits);
+        }
+        (habits.sources, habits.absent) =
+            paths(&recent).into_iter().partition(|path| path.symlink_metadata().is_ok());
+        let is_covered = |path: &PathBuf| habits.sources.iter().any(|source| path.starts_with(source));
+        for path in paths(&old).iter().filter(|path| path.exists() && !is_covered(path)) {
+            let path = escape::path(path);
+            context.output.warning(&format!("{path} is left out: restic stopped saving it over a month ago"));
+        }
+        if habits.sources.is_empty() {
+            return Err(Failure::usage("none of the paths in restic's recent snapshots is on this machine")
+                .hint(NAME_THEM));
+        }
+        // restic may have been given `link/`, and records that without the slash.
+        for link in habits.sources.iter_mut().filter(|path| path.is_symlink() && path.is_dir()) {
+            link.push("");
+        }
+        Ok(habits)
+    }
+
+    /// Oldest first. Those of the only host count, whatever its name: restic may run with --host.
+    fn own_snapshots(&self, context: &Context) -> Result<Vec<&Original>, Failure> {
+        let (own, all) = (own_host(context)?, &self.listing.snapshots);
+        let hosts = Vec::from_iter(BTreeSet::from_iter(all.iter().map(|one| one.host.as_str())));
+        let host = match hosts[..] {
+            _ if hosts.contains(&own.as_str()) => own.as_str(),
+            [only] => {
+                context.output.note(&format!(
+                    "restic's snapshots are all of {only}, which is taken to be this machine"
+                ));
+                only
+            }
+            _ => {
+                return Err(
+                    Failure::usage(format!("restic has no snapshots of this machine, {own}")).hint(NAME_THEM)
+                );
+            }
+        };
+        Ok(all.iter().filter(|one| one.host == host).collect())
+    }
+}
+
+fn paths(snapshots: &[&Original]) -> BTreeSet<PathBuf> {
+    snapshots.iter().flat_map(|one| &one.paths).map(PathBuf::from).collect()
+}
+
+/// The patterns that all `snapshots` have. One job takes the place of several, and must leave out nothing that any
+/// of them saves; so every exception stays.
+fn common_excludes(snapshots: &[&Original], context: &Context) -> Vec<String> {
+    let (mut kept, mut dropped) = (Vec::new(), BTreeSet::new());
+    for (at, one) in snapshots.iter().enumerate() {
+        for pattern in &one.excludes {
+            let is_exception = pattern.starts_with('!');
+            let is_common = snapshots.iter().all(|other| other.excludes.contains(pattern));
+            // Lifeboat would expand these, which restic took as they stand.
+            let means_the_same = check_pattern(pattern).is_ok() && !pattern.starts_with(['~', '$']);
+            if !means_the_same || !is_common && !is_exception {
+                dropped.insert(pattern);
+            } else if at == 0 || is_exception && one.excludes != snapshots[0].excludes {
+                kept.push(pattern.clone());
+            }
+        }
+    }
+    for pattern in dropped {
+        context.output.warning(&format!(
+            "restic's exclude {pattern} is not taken over: it could leave out files that restic saves; \
+             --exclude adds it"
+        ));
+    }
+    kept
+}

@@ -1,0 +1,114 @@
+//! Reads the five time fields of a crontab line, as crontab(5) defines them.
+
+use std::collections::BTreeSet;
+
+use chrono::{Datelike as _, NaiveDate};
+
+pub const WEEK: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
+const MONTHS: [&str; 12] =
+    ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Expression {
+    pub minutes: BTreeSet<u32>,
+    pub hours: BTreeSet<u32>,
+    days: BTreeSet<u32>,
+    months: BTreeSet<u32>,
+    /// Sunday is 0.
+    weekdays: BTreeSet<u32>,
+    /// If neither the day of the month nor the weekday begins with `*`, a match of one of them is enough.
+    takes_either: bool,
+}
+
+/// The five fields of `text`, which is in lower case, with numbers for names: not every cron takes those in lists.
+pub fn normalise(text: &str) -> Result<String, String> {
+    let text = match text {
+        "@hourly" => "0 * * * *",
+        "@daily" | "@midnight" => "0 0 * * *",
+        "@weekly" => "0 0 * * 0",
+        "@monthly" => "0 0 1 * *",
+        "@yearly" | "@annually" => "0 0 1 1 *",
+        text => text,
+    };
+    let [minute, hour, day, month, weekday] = fields(text)?;
+    let numbered = |field: &str, names: &[&str], first: u32| {
+        names
+            .iter()
+            .zip(first..)
+            .fold(field.to_owned(), |field, (name, number)| field.replace(name, &number.to_string()))
+    };
+    let (month, weekday) = (numbered(month, &MONTHS, 1), numbered(&weekday.replace("-sun", "-7"), &WEEK, 0));
+    Ok(format!("{minute} {hour} {day} {month} {weekday}"))
+}
+
+fn fields(text: &str) -> Result<[&str; 5], String> {
+    Vec::from_iter(text.split_whitespace()).try_into().map_err(|_| "a cron expression has five fields".into())
+}
+
+impl Expression {
+    /// Reads what [`normalise`] returns.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let [minute, hour, day, month, weekday] = fields(text)?;
+        Ok(Self {
+            minutes: values(minute, "minute", 0, 59)?,
+            hours: values(hour, "hour", 0, 23)?,
+            days: values(day, "day", 1, 31)?,
+            months: values(month, "month", 1, 12)?,
+            weekdays: values(weekday, "weekday", 0, 7)?.into_iter().map(|day| day % 7).collect(),
+            takes_either: !day.starts_with('*') && !weekday.starts_with('*'),
+        })
+    }
+
+    pub fn runs_on(&self, date: NaiveDate) -> bool {
+        let by_day = self.days.contains(&date.day());
+        let by_weekday = self.weekdays.contains(&date.weekday().num_days_from_sunday());
+        self.months.contains(&date.month())
+            && if self.takes_either { by_day || by_weekday } else { by_day && by_weekday }
+    }
+
+    /// The most days from one day with a run to the next; `None` if it hardly ever runs.
+    pub fn gap_days(&self) -> Option<u64> {
+        // Dates fall on the same weekdays every 28 years.
+        let span_days = if self.days.len() == 31 && self.months.len() == 12 { 14 } else { 29 * 366 };
+        let dates = NaiveDate::default().iter_days().zip(0..span_days);
+        let runs: Vec<u64> = dates.filter(|(date, _)| self.runs_on(*date)).map(|(_, at)| at).collect();
+        runs.windows(2).map(|pair| pair[1] - pair[0]).max()
+    }
+
+    /// The same times as values of `OnCalendar=`, where date and weekday must both match.
+    pub fn systemd(&self) -> Vec<String> {
+        let list = |values: &BTreeSet<u32>, all: usize| {
+            let numbers: Vec<String> = values.iter().map(|value| format!("{value:02}")).collect();
+            if numbers.len() == all { "*".to_owned() } else { numbers.join(",") }
+        };
+        let weekdays = Vec::from_iter(self.weekdays.iter().map(|day| WEEK[*day as usize])).join(",");
+        let (days, months) = (list(&self.days, 31), list(&self.months, 12));
+        let time = format!("{}:{}", list(&self.hours, 24), list(&self.minutes, 60));
+        let dated = format!("*-{months}-{days} {time}");
+        match self.weekdays.len() {
+            _ if self.takes_either => vec![dated, format!("{weekdays} *-{months}-* {time}")],
+            7 => vec![dated],
+            _ => vec![format!("{weekdays} {dated}")],
+        }
+    }
+}
+
+fn values(field: &str, what: &str, least: u32, most: u32) -> Result<BTreeSet<u32>, String> {
+    let number = |text: &str| text.parse::<u32>().ok().filter(|_| !text.starts_with('+'));
+    let of_item = |item: &str| {
+        let (range, step) = item.split_once('/').unwrap_or((item, "1"));
+        let (from, to) = match range.split_once('-') {
+            Some((from, to)) => (number(from)?, number(to)?),
+            None if range == "*" => (least, most),
+            None => (number(item)?, number(item)?),
+        };
+        let step = number(step).filter(|step| (1..=most + 1).contains(step))?;
+        (least <= from && from <= to && to <= most).then(|| (from..=to).step_by(step as usize))
+    };
+    let items: Option<Vec<_>> = field.split(',').map(of_item).collect();
+    Ok(items
+        .ok_or_else(|| format!("`{field}` is no valid {what} of a cron expression"))?
+        .into_iter()
+        .flatten()
+        .collect())
+}
