@@ -55,6 +55,9 @@ pub struct Manifest {
     /// How to reach the stores whose address does not say it.
     #[serde(default)]
     pub ways: Vec<Way>,
+    /// The processors that it has a program for, beginning with that of `lifeboat`.
+    #[serde(default)]
+    pub processors: Vec<String>,
 }
 
 impl Manifest {

@@ -35,7 +35,10 @@ pub fn changes(plan: &Plan, indexed: &IndexedRepository, is_begun: bool) -> Resu
             }
         }
     }
-    if content.tool != env!("CARGO_PKG_VERSION") {
+    // The plans of earlier releases keep working.
+    let numbers =
+        |version: &str| Vec::from_iter(version.split('.').map(|part| part.parse().unwrap_or(u64::MAX)));
+    if numbers(&content.tool) > numbers(env!("CARGO_PKG_VERSION")) {
         changes.push(format!(
             "it was built by lifeboat {}, and this is {}",
             content.tool,

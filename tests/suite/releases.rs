@@ -149,11 +149,13 @@ fn every_release_has_a_golden_repository_and_a_list_of_its_interface() {
     );
     let [_, version, format] = list().pop().unwrap();
     let advice = "this is a new release: see fixtures/releases/README";
-    assert_eq!(
-        (version.as_str(), format),
-        (env!("CARGO_PKG_VERSION"), FORMAT_VERSION.to_string()),
-        "{advice}"
-    );
+    let is_unreleased = include_str!("../../CHANGELOG.md").contains(concat!(
+        "## ",
+        env!("CARGO_PKG_VERSION"),
+        " (unreleased)"
+    ));
+    assert!(is_unreleased || version == env!("CARGO_PKG_VERSION"), "{advice}");
+    assert_eq!(format, FORMAT_VERSION.to_string(), "{advice}");
 }
 
 #[test]

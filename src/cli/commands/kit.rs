@@ -5,6 +5,7 @@ mod gaps;
 mod key;
 mod open;
 mod page;
+mod programs;
 mod test;
 mod ways;
 
@@ -77,6 +78,10 @@ pub struct CreateArgs {
     /// Write a page beside it, for printing and keeping where a disaster cannot reach it
     #[arg(long)]
     pub print: bool,
+
+    /// Add Lifeboat's program for another processor; later renewals keep it
+    #[arg(long, value_name = "FILE")]
+    pub program: Vec<PathBuf>,
 
     #[command(flatten)]
     pub key: KeyArgs,

@@ -12,6 +12,7 @@ use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
 use crate::cli::choosing::own_host;
 use crate::cli::commands::kit::key::{KitKey, of_repository};
+use crate::cli::commands::kit::programs::{self, Programs};
 use crate::cli::commands::kit::{CreateArgs, page, ways};
 use crate::cli::commands::man::RESTORE_SCRIPT;
 use crate::cli::context::{Context, RepositoryChoice};
@@ -50,6 +51,7 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
         before.manifest.slot = note.slot;
     }
     expect_free_page(args, &path.with_extension("html"))?;
+    let programs = programs::gather(&args.program, before.as_ref().map(|_| path.as_path()))?;
     let typed = of_repository(&mut choice)?;
     let repository = opening::chosen(context, &choice, context.local_paths()?, Role::Restorer)?;
     repository.keyring().need(Role::Restorer, "making a kit")?;
@@ -68,12 +70,17 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
         slot: key.slot.clone(),
         sharing: key.sharing,
         ways,
+        processors: [&std::env::consts::ARCH]
+            .into_iter()
+            .chain(programs.keys())
+            .map(|name| (*name).to_owned())
+            .collect(),
     };
     let sealed = credentials(&choice, &key, before, &repository, &mut left_out, context);
     let written = sealed.and_then(|credentials| {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let contents =
-            Contents { manifest: &manifest, key: &key, site: site.as_ref(), credentials, ssh_keys };
+            Contents { manifest: &manifest, key: &key, site: site.as_ref(), credentials, ssh_keys, programs };
         let sheets = page::page(&manifest, &name, &key, context);
         contents.write(&path, &page::without_shares(&manifest, &name, &key, context).html())?;
         // Regenerate an existing page, which is now stale, unless it holds the only copy of the shares.
@@ -110,6 +117,7 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
         context.output.document(&document)?;
     } else {
         print_result(&path, page.as_deref(), &risk, &left_out, context)?;
+        context.output.note(&format!("The kit has the program for {}.", manifest.processors.join(" and ")));
     }
     Ok(if left_out.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
 }
@@ -286,6 +294,7 @@ struct Contents<'a> {
     site: Option<&'a SiteFiles>,
     credentials: Option<Vec<u8>>,
     ssh_keys: Option<Vec<u8>>,
+    programs: Programs,
 }
 
 impl Contents<'_> {
@@ -301,6 +310,13 @@ impl Contents<'_> {
         let mut program = File::open(OWN_PROGRAM)?;
         let mut header = self.header(0o755, program.metadata()?.len());
         archive.append_data(&mut header, format!("{FOLDER}/{PROGRAM}"), &mut program)?;
+        for (processor, program) in &self.programs {
+            archive.append_data(
+                &mut self.header(0o755, program.len() as u64),
+                programs::path_of(processor),
+                &program[..],
+            )?;
+        }
         let mut add = |name: &str, bytes: &[u8]| {
             let mut header = self.header(0o600, bytes.len() as u64);
             archive.append_data(&mut header, format!("{FOLDER}/{name}"), bytes)

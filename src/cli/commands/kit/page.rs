@@ -7,6 +7,7 @@ use qrcode::render::svg;
 
 use crate::base::secret::SecretText;
 use crate::cli::commands::kit::key::KitKey;
+use crate::cli::commands::kit::programs;
 use crate::cli::commands::runbook::services::people;
 use crate::cli::context::Context;
 use crate::cli::kits::{FILE_MAX_BYTES, FOLDER, Manifest, PROGRAM};
@@ -85,6 +86,10 @@ pub fn without_shares(manifest: &Manifest, archive: &str, key: &KitKey, context:
             ),
         },
     );
+    for other in manifest.processors.iter().skip(1) {
+        report.more(Body::Text(format!("If `uname -m` says {other}, type this after unpacking:")));
+        report.more(Body::Lines(vec![format!("cp {} {FOLDER}/{PROGRAM}", programs::path_of(other))]));
+    }
     if context.settings().is_ok_and(|settings| settings.job.values().any(|job| job.is_whole_machine())) {
         report.more(Body::Text(
             "To get the whole machine back on an empty disk, do that in a rescue system, and go on with these \
@@ -104,7 +109,10 @@ pub fn without_shares(manifest: &Manifest, archive: &str, key: &KitKey, context:
     fact("Made", &format::utc(manifest.made));
     fact("Key", &manifest.slot);
     let version = env!("CARGO_PKG_VERSION");
-    fact("Program", &format!("Lifeboat {version}; the archive has a copy of the program that made the kit"));
+    fact(
+        "Program",
+        &format!("Lifeboat {version}; the archive has it for {}", manifest.processors.join(" and ")),
+    );
     if manifest.sharing.is_none() && !key.is_inside {
         fact("Passphrase is kept", BLANK);
     }
