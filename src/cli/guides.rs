@@ -11,53 +11,34 @@ use pulldown_cmark::{CodeBlockKind, Event, HeadingLevel, Options, Parser, Tag, T
 pub struct Guide {
     /// The guide's name, such as `replicas`; the manual page is lifeboat-replicas(7).
     pub name: &'static str,
+    /// Its heading in the README and in `man --help`.
+    pub group: &'static str,
     pub markdown: &'static str,
 }
 
 macro_rules! guides {
-    ($($name:literal),* $(,)?) => {
-        &[$(Guide { name: $name, markdown: include_str!(concat!("../../docs/", $name, ".md")) }),*]
+    ($($group:literal: $($name:literal),+;)*) => {
+        &[$($(Guide { name: $name, group: $group, markdown: include_str!(concat!("../../docs/", $name, ".md")) },)+)*]
     };
 }
 
-/// Every guide, the most urgent first.
-pub const GUIDES: &[Guide] = guides![
-    "disaster",
-    "kits",
-    "mounting",
-    "disks",
-    "rebuild",
-    "databases",
-    "postgres",
-    "point-in-time",
-    "mysql",
-    "sqlite",
-    "redis",
-    "containers",
-    "runbooks",
-    "plans",
-    "drills",
-    "stores",
-    "ssh",
-    "replicas",
-    "object-lock",
-    "cold-storage",
-    "keys",
-    "fleet",
-    "retention",
-    "versions",
-    "migrating",
-    "copies",
-    "checks",
-    "parity",
-    "file-systems",
-    "memory",
-    "notifications",
-    "monitoring",
-    "scheduling",
-    "input",
-    "json",
-];
+/// Every guide, by group.
+pub const GUIDES: &[Guide] = guides! {
+    "Set up": "migrating", "scheduling", "notifications", "kits", "keys", "fleet", "databases", "postgres",
+        "mysql", "sqlite", "redis", "containers", "disks";
+    "Run": "monitoring", "retention", "checks", "parity", "copies", "drills", "memory";
+    "Recover": "disaster", "versions", "mounting", "point-in-time", "rebuild", "plans", "runbooks";
+    "Stores": "stores", "ssh", "replicas", "object-lock", "cold-storage", "file-systems";
+    "Reference": "input", "json";
+};
+
+/// The names of all guides, with a paragraph for each group.
+pub fn overview() -> String {
+    let line = |group: &[Guide]| {
+        format!("{}: {}", group[0].group, Vec::from_iter(group.iter().map(|guide| guide.name)).join(", "))
+    };
+    Vec::from_iter(GUIDES.chunk_by(|one, next| one.group == next.group).map(line)).join("\n\n")
+}
 
 /// Converts `markdown` to the body of a manual page.
 pub fn roff(markdown: &str) -> String {

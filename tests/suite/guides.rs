@@ -108,3 +108,13 @@ fn every_setting_that_a_guide_names_exists() {
     }
     assert!(seen > 20, "only {seen} settings were found");
 }
+
+#[test]
+fn the_readme_lists_every_guide_in_its_group() {
+    let (_, readme) = pages().pop().unwrap();
+    for guide in GUIDES {
+        let table =
+            readme.split("\n\n").find(|table| table.starts_with(&format!("| {} |", guide.group))).unwrap();
+        assert!(table.contains(&format!("(docs/{}.md)", guide.name)), "{}", guide.name);
+    }
+}

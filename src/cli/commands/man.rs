@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::base::error_kind::ErrorKind;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::guides::GUIDES;
+use crate::cli::guides::{GUIDES, overview};
 use crate::cli::manual::{self, Page};
 use crate::cli::plain_manual::plain;
 use crate::schema::mistake::nearest;
@@ -22,9 +22,7 @@ const FORMAT: &str = include_str!("../../../docs/FORMAT.md");
 /// Prints a manual page or a guide as text, or writes all pages to a directory. It needs no other program:
 /// in a disaster there may be neither `man` nor the internet.
 ///
-/// Guides: disaster, kits, rebuild, databases, runbooks, plans, drills, replicas, object-lock, cold-storage,
-/// keys, retention, copies, checks, file-systems, notifications, monitoring, scheduling, json. `format` is
-/// the specification of the repository format, in Markdown.
+/// `format` is the specification of the repository format, in Markdown.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat man disaster": "Read what to do first when everything is lost.",
@@ -34,7 +32,7 @@ const FORMAT: &str = include_str!("../../../docs/FORMAT.md");
 })]
 pub struct Args {
     /// A guide such as `disaster`, a command such as `backup` or `key add`, or a file such as `lifeboat.toml`
-    #[arg(value_name = "PAGE")]
+    #[arg(value_name = "PAGE", long_help = format!("A command such as `key add`, a file such as `lifeboat.toml`, or a guide\n\n{}", overview()))]
     pub page: Vec<String>,
 
     /// Print the page in the format of man(1)
