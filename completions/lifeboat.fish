@@ -97,14 +97,38 @@ complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "help" -d 'Show th
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "man" -d 'Print a manual page, or write all of them'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "completions" -d 'Print a shell\'s completions'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "version" -d 'Print the version and the formats it reads'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l from-restic -d 'Take over from restic: import its snapshots, and back up the paths that it has lately saved here' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l restic-password-file -d 'Read restic\'s password from a file (default: from its variables, or ask)' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l join -d 'Join a repository with the file that `lifeboat host add` wrote' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l tell -d 'Who is notified of failures: a mail address, the URL of a webhook, or `nobody`' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l tell -d 'Who is notified of failures: a mail address, the URL of a webhook or of Healthchecks, or `nobody`' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l tell-as -d 'The kind of that URL, if its host does not show it' -r -f -a "webhook\t''
+healthchecks\t''
+slack\t''
+discord\t''
+teams\t''"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l mail-server -d 'The mail server for --tell, as HOST or HOST:PORT' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l schedule -d 'When to back up, such as `daily 02:17`; `never` installs no schedule' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l kit -d 'The kit\'s archive (default: lifeboat-kit-HOST.tar, here)' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l schedule -d 'When to back up, such as `daily 02:17` or cron\'s `17 2 * * *`; `never` installs no schedule' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l kit -d 'The kit\'s archive (default: lifeboat-kit-HOST.tar, here unless that is in a source)' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l shares -d 'Print N shares of a new key, any M of which open the repository; each on its own sheet' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l new-passphrase-file -d 'Read the new passphrase from the first line of a file' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l new-passphrase-command -d 'Read the new passphrase from the first line that a command prints' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -s e -l exclude -d 'Leave out files and directories that match this pattern; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l iexclude -d 'Like --exclude, but ignoring upper and lower case' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l exclude-file -d 'Read patterns from a file, one per line' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l exclude-if-present -d 'Leave out the contents of directories that contain this file' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l exclude-larger-than -d 'Leave out files larger than this' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l exclude-xattr -d 'Leave out files with this extended attribute, such as user.xdg.robots.backup' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-last -d 'Keep this many of the newest' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-within -d 'Keep all that are younger than this, such as 14d or 1y6mo' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-hourly -d 'Keep the newest of each of N hours, or of each hour within an interval such as 2d' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-daily -d 'Keep the newest of each of N days, or of each day within an interval; days without a snapshot do not count' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-weekly -d 'Keep the newest of each of N weeks, which begin on Monday, or of each week within an interval' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-monthly -d 'Keep the newest of each of N months, or of each month within an interval' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-quarterly -d 'Keep the newest of each of N quarters, or of each quarter within an interval' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-yearly -d 'Keep the newest of each of N years, or of each year within an interval' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-tag -d 'Keep all with this tag, or with any of several tags' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l time-zone -d 'Use the days of this time zone, such as Europe/Berlin, instead of this machine\'s' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l max-forget -d 'Forget at most this share of a job\'s snapshots at once, the youngest first; 25% if not given' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
@@ -124,9 +148,12 @@ never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l whole-machine -d 'Back up the whole machine: every local file system, its state and its databases'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l dump-databases -d 'Dump the database servers that are running, without asking about each'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l no-kit -d 'Do not make a kit'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -s y -l yes -d 'Ask no questions, and proceed'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l key-inside -d 'Put a new key into the archive: whoever has the archive can read every backup'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l new-passphrase -d 'Ask for the new passphrase on the terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -s y -l yes -d 'Ask no questions, and proceed'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l exclude-caches -d 'Leave out the contents of directories marked with CACHEDIR.TAG'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l nodump -d 'Leave out files with the `d` attribute (chattr +d)'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -s x -l one-file-system -d 'Do not enter other file systems; mount points are kept as empty directories'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -s v -l verbose -d 'More detail; repeat for more'
@@ -231,10 +258,10 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -f -a "setup" -d 'Make PostgreSQL archive its log into the repository, and prove it with one segment'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -f -a "list" -d 'Show the archived log of each cluster: from when to when it can be recovered, and its gaps'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -f -a "push" -d 'Store a file of the log: PostgreSQL\'s archive_command'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -f -a "fetch" -d 'Fetch a file of the log: PostgreSQL\'s restore_command'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -f -a "setup" -d 'Make PostgreSQL archive its WAL into the repository, and prove it with one segment'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -f -a "list" -d 'Show the archived WAL of each cluster: from when to when it can be recovered, and its gaps'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -f -a "push" -d 'Store a WAL file: PostgreSQL\'s archive_command'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -f -a "fetch" -d 'Fetch a WAL file: PostgreSQL\'s restore_command'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -l wait -d 'How long to wait for the segment' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
@@ -298,7 +325,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_s
 always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l alone -d 'Store only this file, and none that wait behind it'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l check -d 'Only test whether this account and key can store the log'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l check -d 'Only test whether this account and key can store the WAL'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -s v -l verbose -d 'More detail; repeat for more'
@@ -911,6 +938,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -f -a "open" -d 'Start from a kit: open the repository, restore the configuration, and show what to type next'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -f -a "test" -d 'Prove that a kit is sufficient: open it in an empty environment, and read a file of each job'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s o -l output -d 'The archive (default: lifeboat-kit-HOST.tar, here; with -NAME for a repository besides the default)' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l program -d 'Add Lifeboat\'s program for another processor; later renewals keep it' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l shares -d 'Print N shares of a new key, any M of which open the repository; each on its own sheet' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l new-passphrase-file -d 'Read the new passphrase from the first line of a file' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l new-passphrase-command -d 'Read the new passphrase from the first line that a command prints' -r
@@ -1535,7 +1563,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l as -d 'Load the database under this name, beside the live one' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l table -d 'Only this table, with its keys, indexes, policies and grants; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l jobs -d 'The number of connections that load a PostgreSQL database [default: one for each CPU, at most 8]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l at -d 'Recover a PostgreSQL cluster to a time, `latest`, a position in its log, or a restore point' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l at -d 'Recover a PostgreSQL cluster to a time, `latest`, a position in its WAL, or a restore point' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l timeline -d 'Follow this timeline, not the one that was in use at the target' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l map -d 'Put a tablespace, by its name or location, or pg_wal into DIR; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l set -d 'A setting of PostgreSQL for the replay and the recovered cluster; may be given several times' -r

@@ -318,7 +318,7 @@ fn look_and(
 pub fn learn(context: &Context, repository: &Repository, title: &str) -> Result<(Seen, bool), Failure> {
     let note_logs = |snapshots: &[Snapshot]| {
         if let Err(failure) = logs::learn(context, (repository, title), Some(snapshots)) {
-            context.output.warning(&format!("the log of a database cannot be seen: {}", failure.message()));
+            context.output.warning(&format!("the WAL of a database cannot be seen: {}", failure.message()));
         }
     };
     let ((mut seen, has_loss), state) = (look_and(repository, title, note_logs)?, context.state_dir()?);

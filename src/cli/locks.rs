@@ -61,7 +61,7 @@ pub fn tell_of_hidden_log(context: &Context, repository: &Repository, systems: B
             Ok(None) => {}
             Ok(Some(name)) => {
                 let text = format!(
-                    "the log of the cluster {system} went on to the segment {name}, but its end was deleted: the \
+                    "the WAL of the cluster {system} went on to the WAL segment {name}, but its end was deleted: the \
                      newest transactions are missing; `lifeboat recover` brings them back"
                 );
                 context.skip(&Skipped { text, kind: ErrorKind::Partial });

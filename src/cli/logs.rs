@@ -79,7 +79,7 @@ fn archiver_fault(context: &Context, note: &Note) -> Option<String> {
     if is("archive_mode", |mode| mode == "off")
         || is("archive_command", |command| !command.contains("lifeboat"))
     {
-        return Some("the server does not archive its log with Lifeboat".into());
+        return Some("the server does not archive its WAL with Lifeboat".into());
     }
     job.database.iter().find(|one| one.name == note.health.name && one.container.is_none())?;
     let text = fs::read_to_string(data.join(DIRECTORY).join(ADDRESSES)).ok()?;

@@ -215,28 +215,33 @@ pub fn note_exposure(context: &Context, choice: &RepositoryChoice, repository: &
         (Some(file), _) => own.identity_file.contains(file),
         (None, source) => source.is_some() && *source == PassphraseSource::of_settings(own),
     });
-    if let Some(state) = context.state_dir().ok().filter(|_| is_kept) {
+    if let Some(state) = context.state_dir().ok().filter(|_| is_kept)
+        && let Some(guard) = guard(repository)
+    {
         // An unusable state directory is reported with the record of the run.
-        let _ = Exposure::new(&choice.title(), repository.keyring().role(), guard(repository)).save(&state);
+        let _ = Exposure::new(&choice.title(), repository.keyring().role(), guard).save(&state);
     }
 }
 
-/// What keeps this machine from deleting. With replicas, the weakest store counts.
-fn guard(repository: &Repository) -> Guard {
+/// What keeps this machine from deleting. With replicas, the weakest store counts. `None` while a server that
+/// has not answered could change the result.
+fn guard(repository: &Repository) -> Option<Guard> {
     if let Some(lock) = repository.client().common_lock() {
-        return Guard::Locks(lock.duration.as_secs());
+        return Some(Guard::Locks(lock.duration.as_secs()));
     }
-    let guards: Vec<Guard> = repository.client().servers().iter().map(guard_of_store).collect();
-    let weakest = [Guard::Nothing, Guard::Unknown].into_iter().find(|guard| guards.contains(guard));
-    weakest.unwrap_or(Guard::Refusal)
+    let guards: Vec<Option<Guard>> = repository.client().servers().iter().map(guard_of_store).collect();
+    let weakest =
+        [Some(Guard::Nothing), None, Some(Guard::Unknown)].into_iter().find(|guard| guards.contains(guard));
+    weakest.unwrap_or(Some(Guard::Refusal))
 }
 
 /// What the store at `location` does with a delete. `lifeboat serve` says to which roles it holds this login;
 /// a restorer's is no protection, because it can remove every key.
-fn guard_of_store((location, server): &(String, Option<ServerFacts>)) -> Guard {
+fn guard_of_store((location, server): &(String, Option<ServerFacts>)) -> Option<Guard> {
     match server.as_ref().and_then(|server| server.roles.as_ref()) {
-        Some(roles) if roles.iter().all(|role| *role == Role::Writer) => Guard::Refusal,
-        None if location.starts_with("s3://") => Guard::Unknown,
-        _ => Guard::Nothing,
+        Some(roles) if roles.iter().all(|role| *role == Role::Writer) => Some(Guard::Refusal),
+        None if server.is_none() && location.starts_with("ssh://") => None,
+        None if location.starts_with("s3://") => Some(Guard::Unknown),
+        _ => Some(Guard::Nothing),
     }
 }

@@ -29,7 +29,7 @@ kinds! {
     BackupOverdue "backup-overdue" "A backup is overdue",
     BackupFailed "backup-failed" "The last backup has failed, or is incomplete",
     MassChange "mass-change" "Far more than usual has changed",
-    LogArchive "wal" "The log of a database is behind, or has a gap",
+    LogArchive "wal" "The WAL of a database is behind, or has a gap",
     CheckOverdue "check-overdue" "A check is overdue",
     CheckFailed "check-failed" "The last check has failed, or has found damage",
     DiskFailing "disk-failing" "Objects have needed mending, so their disk may be failing",

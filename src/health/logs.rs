@@ -100,13 +100,13 @@ impl LogHealth {
             (format!("{name}: {fault}"), "lifeboat wal setup --apply".to_owned())
         } else if self.is_broken && lag <= limit {
             let flaw = self.flaw.clone().unwrap_or_else(|| format!("lacks {}", self.gaps.join(", ")));
-            let text = format!("the log of {name} {flaw}, and nothing after that can be recovered");
+            let text = format!("the WAL of {name} {flaw}, and nothing after that can be recovered");
             (text, if job.is_remote { remote_command(job) } else { backup_command(&job.job) })
         } else {
             let count = format::counted(self.waiting.unwrap_or(0), "segment waits", "segments wait");
             let (lag, limit) = (span(lag as i64), span(limit as i64));
             let text =
-                format!("the log of {name} is {lag} behind ({count} to be archived); the limit is {limit}");
+                format!("the WAL of {name} is {lag} behind ({count} to be archived); the limit is {limit}");
             (text, "lifeboat wal setup".to_owned())
         };
         Goal {
@@ -128,11 +128,11 @@ impl LogHealth {
         let (name, own) = (&self.name, self.timeline);
         let text = match (self.rival_timeline, self.gaps.first().filter(|_| !self.is_broken)) {
             (Some(other), _) => format!(
-                "the log of {name} has the timelines {own} and {other}, and a recovery would ask which is meant; \
+                "the WAL of {name} has the timelines {own} and {other}, and a recovery would ask which is meant; \
                  a backup of the server in use settles that"
             ),
             (None, first) => {
-                format!("the log of {name} lacks {}: some earlier moments cannot be recovered", first?)
+                format!("the WAL of {name} lacks {}: some earlier moments cannot be recovered", first?)
             }
         };
         let problem = Problem::new(&job.title(), text, "lifeboat wal list".into()).of_kind(Kind::LogArchive);

@@ -155,7 +155,7 @@ pub struct LogHealth {
     pub gaps: Vec<String>,
     /// True if a gap lies after the newest base backup, so that the present cannot be recovered.
     pub is_broken: bool,
-    /// What is wrong at the first such gap, in words that follow "the log".
+    /// What is wrong at the first such gap, in words that follow "the WAL".
     pub flaw: Option<String>,
     /// Another timeline that may be the one in use, so that a recovery to `latest` has to ask.
     pub rival_timeline: Option<u32>,

@@ -127,7 +127,7 @@ fn jobs(health: &Health) -> Table {
 /// How many snapshots another host's job has, and whose policy keeps them.
 pub fn kept(job: &JobHealth) -> String {
     match (job.snapshots, &job.retention) {
-        (Some(count), Some(policy)) => format!("{count} by {policy}"),
+        (Some(count), Some(policy)) => format!("{count} (policy: {policy})"),
         (Some(count), None) => format!("{count}, no policy"),
         (None, _) => String::new(),
     }
@@ -152,7 +152,7 @@ pub fn cells_of(job: &JobHealth, health: &Health) -> [String; 6] {
         Some(format!("{} of {all}", one.complete_replicas()?))
     });
     let drilled = match job.drilled.and(job.recovery_seconds) {
-        Some(took) => format!("{}, in {}", since(job.drilled), span(took as i64)),
+        Some(took) => format!("{} (took {})", since(job.drilled), span((took as i64).max(1))),
         None => since(job.drilled),
     };
     let drilled =

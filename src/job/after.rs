@@ -57,7 +57,7 @@ pub(super) fn follow(
         && let Err(error) =
             logs::after_backup(&local.state, (repository, title), (&report.host, job), &report.attachments)
     {
-        warnings.push(format!("`lifeboat status` cannot show the log: {}", chain(&error)));
+        warnings.push(format!("`lifeboat status` cannot show the WAL: {}", chain(&error)));
     }
     let own = (report.host.as_str(), report.snapshot);
     let unlocked =

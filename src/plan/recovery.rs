@@ -107,7 +107,7 @@ pub fn settle<'a>(
     let (base, stop) = search.find(&wanted.target, wanted.timeline)?;
     if stop.segments == 0 && log.files.is_empty() {
         return Err(WalError::Beyond(format!(
-            "the repository has no log of {}, so only its base backup can be restored; `lifeboat wal setup` \
+            "the repository has no WAL of {}, so only its base backup can be restored; `lifeboat wal setup` \
              makes the server archive",
             base.attachment.name
         )));

@@ -27,6 +27,7 @@ pub use self::disks::{Bindings, DiskIdentity, Place, TargetDisk, Unbound, disk, 
 use crate::repo::wal::stream::Stretch;
 use crate::sys::child::Ending;
 use crate::sys::command::Finished;
+use crate::sys::error::is_harmless;
 use crate::sys::quote;
 use crate::system::action::contents::{Contents, Format};
 use crate::system::action::recovery::Recovery;
@@ -428,7 +429,7 @@ impl CommandLine {
             Stdin::Text(text) => format!("{line} <<'END'\n{}\nEND", text.trim_end()),
             Stdin::Secret(name) => format!("{line} < (the secret {name})"),
             Stdin::Log(Stretch { from, to, .. }) => {
-                format!("{line} < (the archived log from {from} to {to})")
+                format!("{line} < (the archived WAL from {from} to {to})")
             }
             Stdin::Entry(path) => format!("lifeboat cat {snapshot}:{} | {line}", quote(path)),
         }
@@ -438,7 +439,14 @@ impl CommandLine {
 /// Quotes a word; a placeholder such as `%{disk0:2}` stands for a device's path, which needs no quotes.
 fn quote(word: &str) -> String {
     let bare = word.replace("%{", "").replace('}', "");
-    if quote::script(&bare) == bare { word.to_owned() } else { quote::script(word) }
+    if quote::script(&bare) == bare {
+        word.to_owned()
+    } else if word.chars().all(|c| is_harmless(c) || c == '\n') {
+        // A script is easier to read in its lines.
+        quote::script(word)
+    } else {
+        quote::printed(word)
+    }
 }
 
 #[cfg(test)]

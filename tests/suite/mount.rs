@@ -495,3 +495,21 @@ fn what_cannot_be_mounted_is_refused_and_leaves_nothing() {
     }
     assert!(!world.path("mnt").exists() && !world.path("repo/mnt").exists());
 }
+
+#[test]
+fn latest_follows_the_backups_after_a_rotation_of_the_keys() {
+    if !can_fuse() {
+        return;
+    }
+    let (world, _) = world_with(&[("file", b"0")]);
+    let source = world.path("source").display().to_string();
+    let mount = Mount::new(&world, &[]);
+    for text in ["one", "second"] {
+        world.json(&["key", "rotate", "--json"]);
+        fs::write(format!("{source}/file"), text).unwrap();
+        world.json(&["backup", &source, "--json"]);
+        let is_shown = || fs::read_to_string(mount.path(format!("latest{source}/file"))).unwrap() == text;
+        wait_for("the new snapshot", Duration::from_secs(20), is_shown);
+    }
+    mount.end_well();
+}

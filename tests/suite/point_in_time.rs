@@ -77,7 +77,7 @@ fn expect_lag(pg: &Cluster) {
     let log = &pg.json(&["status"])["logs"][0];
     assert!(log["waiting"].as_u64() > Some(1) && log["from"].is_array(), "{log}");
     age(&pg.data().join("pg_wal/archive_status"));
-    assert!(pg.ends(5, &["status"]).stdout.contains("the log of main is"));
+    assert!(pg.ends(5, &["status"]).stdout.contains("the WAL of main is"));
     let metrics = pg.ends(0, &["monitor", "prometheus"]).stdout;
     assert!(metrics.contains("lifeboat_wal_lag_seconds{") && metrics.contains("kind=\"wal\""), "{metrics}");
     pg.ends(2, &["monitor", "nagios"]);
@@ -188,7 +188,7 @@ fn retention_rotation_and_copies_keep_the_window() {
     assert!(!object.exists());
     age(&pg.world.path("repo/wal"));
     pg.ends(0, &["check"]);
-    pg.refuses(&["--at", &all[1].1], 2, "the log begins after");
+    pg.refuses(&["--at", &all[1].1], 2, "the WAL begins after");
     assert_eq!(pg.recover(&["--at", "latest"]).0, ids(&all));
 }
 

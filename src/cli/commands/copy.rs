@@ -53,7 +53,7 @@ const SHOWN: usize = 10;
 /// status is 4. The next run tries again: once the damage is repaired, a complete copy replaces the
 /// incomplete one, which is forgotten there.
 ///
-/// The log of databases, the runbooks and the published configurations are copied too, so that `lifeboat
+/// The WAL of databases, the runbooks and the published configurations are copied too, so that `lifeboat
 /// bootstrap` works from the copy. At the end, the copies are read back from its store, and Object
 /// Locks there are renewed as after a backup.
 ///

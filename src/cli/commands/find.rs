@@ -1,4 +1,5 @@
 //! `lifeboat find`: looks for names in snapshots.
+use std::collections::HashMap;
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
@@ -24,7 +25,7 @@ use crate::text::{escape, format};
 ///
 /// Finds entries whose name matches a pattern, or whose path does if the pattern has a slash.
 ///
-/// Shows the snapshot, size, modification time and path of each.
+/// Shows the id and time of the snapshot, then the size, modification time and path of each.
 ///
 /// `*` and `?` match within one name, `**` also matches slashes, and `[a-z]` and `{one,two}` one of several.
 #[derive(Clone, Debug, clap::Args)]
@@ -101,13 +102,15 @@ pub enum FindType {
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let opened = Opened::new(context, Role::Maintainer, "looking for files")?;
     let chosen = opened.snapshots(&args.snapshot, &args.filter)?;
+    let times: HashMap<String, String> =
+        chosen.iter().map(|one| (one.id.to_string(), format::timestamp(one.time))).collect();
     let everywhere = vec![PathBuf::from("/")];
     let mut out = BufWriter::new(Stdout::lock());
     let (mut found, mut near, mut unreadable) = (0, Vec::new(), Unreadable::default());
     for below in if args.below.is_empty() { &everywhere } else { &args.below } {
         let options = find_options(args, below)?;
         let mut see =
-            |row: Row| write_found(&mut out, &row, context.output.json).map_err(BrowseError::Output);
+            |row: Row| write_found(&mut out, &row, &times, context.output.json).map_err(BrowseError::Output);
         let report = find(&opened.reading()?, &chosen, &options, &mut see)?;
         if context.output.json {
             serde_json::to_writer(&mut out, &report).map_err(|error| Failure::output(&error.into()))?;
@@ -131,15 +134,21 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     Ok(Outcome::Done)
 }
 
-/// Prints one entry: its snapshot, size, modification time and path.
-fn write_found(out: &mut dyn Write, row: &Row, json: bool) -> io::Result<()> {
+/// Prints one entry. `times` has the time of each snapshot, by its id.
+fn write_found(
+    out: &mut dyn Write,
+    row: &Row,
+    times: &HashMap<String, String>,
+    json: bool,
+) -> io::Result<()> {
     if json {
         return write_row(out, row, json, false);
     }
     let id: String = row.snapshot.iter().flat_map(|id| id.chars().take(8)).collect();
     let size = if row.kind == EntryKind::File { format::size(row.size) } else { "-".to_owned() };
     let time = format::timestamp(row.mtime);
-    writeln!(out, "{id}  {size:>10}  {time}  {}", escape::text(&row.path))
+    let made = row.snapshot.as_ref().and_then(|id| times.get(id)).map_or("", String::as_str);
+    writeln!(out, "{id}  {made}  {size:>10}  {time}  {}", escape::text(&row.path))
 }
 
 fn find_options(args: &Args, below: &Path) -> Result<FindOptions, Failure> {

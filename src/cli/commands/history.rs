@@ -138,6 +138,9 @@ fn table(versions: &[Version]) -> Table {
             Change::New => "new",
             Change::Changed => "changed",
             Change::Gone => "gone",
+            Change::Unreadable => "unreadable at the backup",
+            Change::Excluded => "excluded",
+            Change::Unchanged => "saved again, unchanged",
         }
         .to_owned();
         let (id, time) = (version.first.0.short(), format::timestamp(version.first.1));

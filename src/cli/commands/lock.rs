@@ -33,7 +33,7 @@ pub enum Command {
     ///
     /// That is the snapshots younger than the window. However old they are, it is also those kept with
     /// `lifeboat protect`, the newest and the newest complete one of each job, the last before a mass change,
-    /// and the base backups and log that `point_in_time` needs. Keys, runbooks, the records of `forget`, `prune`
+    /// and the base backups and WAL that `point_in_time` needs. Keys, runbooks, the records of `forget`, `prune`
     /// and `host`, and evidence younger than `lock_evidence` stay locked too. Locks with more than half of `lock_for` left
     /// are skipped, so a run needs few requests. Backups also renew locks; this command is for times when
     /// they do not run, and for a separate machine. If one of those snapshots is lost or unreadable,

@@ -25,7 +25,7 @@ keys! {
         /// refuses SYNC.
         method: Option<String> = Kind::Word(METHODS),
         /// postgres: how far back it shall be possible to recover to any second, such as "14d". It implies
-        /// `method = "base"`; `lifeboat wal setup` makes the server archive its log.
+        /// `method = "base"`; `lifeboat wal setup` makes the server archive its WAL.
         point_in_time: Option<Duration>,
         /// true (the default): if the dump fails, no snapshot is made. false: the snapshot is made without
         /// this database, and the exit status is 3.

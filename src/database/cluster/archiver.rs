@@ -23,7 +23,7 @@ pub const KEY: &str = "key";
 pub const ADDRESSES: &str = "lifeboat.toml";
 /// Asks a primary for its position, and says what is wrong if the repository has more than that.
 pub const POSITION: &str = "SELECT to_json(pg_current_wal_insert_lsn()::text)";
-pub const FOREIGN: &str = "the repository has another server's log for this timeline, as after a clone or a rollback of the \
+pub const FOREIGN: &str = "the repository has another server's WAL for this timeline, as after a clone or a rollback of the \
     machine; `lifeboat man point-in-time` says how to give this one a timeline of its own";
 /// How long a quiet server may keep a transaction out of the archive.
 pub const TIMEOUT: &str = "60s";

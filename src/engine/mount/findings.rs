@@ -58,7 +58,8 @@ impl Findings {
         if lock(&self.state).forgotten.contains(&snapshot) {
             return true;
         }
-        let found = visible::find(self.repository.client(), self.repository.keyring(), &snapshot.to_string());
+        let Ok(repository) = self.repository.with_newest_keys() else { return false };
+        let found = visible::find(repository.client(), repository.keyring(), &snapshot.to_string());
         let is_forgotten = matches!(found, Err(SnapshotError::NotFound { .. }));
         lock(&self.state).forgotten.extend(is_forgotten.then_some(snapshot));
         is_forgotten

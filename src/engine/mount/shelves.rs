@@ -92,7 +92,7 @@ impl Shelves {
 
 impl Listing {
     fn read(&self) -> Result<(), Unread> {
-        let (client, keyring) = (self.repository.client(), self.repository.keyring());
+        let client = self.repository.client();
         let unread = |error: SnapshotError| Unread::new(error.kind(), chain(&error));
         let mut objects = Vec::new();
         let (snapshots, decisions) = client.beside(
@@ -106,6 +106,9 @@ impl Listing {
         if lock(&self.objects).as_ref() == Some(&objects) {
             return Ok(());
         }
+        let newest = self.source.current().repository().with_newest_keys();
+        let newest = newest.map_err(|error| Unread::new(error.kind(), chain(&error)))?;
+        let keyring = newest.keyring();
         // A snapshot's segments are stored before it, so the index has those of all that are listed here.
         let (list, renewed) = client.beside(|| SnapshotList::read(client, keyring), || self.source.renew());
         let mut list = list.map_err(unread)?;

@@ -86,7 +86,7 @@ impl Source {
             return Err(Unread::new(ErrorKind::NoRepository, "the repository is gone; is its disk mounted?"));
         }
         if !listed.is_subset(&known) {
-            let loaded = self.repository.clone().load_index();
+            let loaded = self.current().repository().with_newest_keys().and_then(Repository::load_index);
             let loaded = loaded.map_err(|error| Unread::new(error.kind(), chain(&error)))?;
             *lock(&self.current) = Arc::new(loaded);
             self.generation.fetch_add(1, Ordering::Release);

@@ -20,9 +20,11 @@ use crate::chunker::{Chunker, ChunkerError, ChunkerParams};
 use crate::crypto::identities::IdentitySet;
 use crate::index::error::IndexError;
 use crate::pack::reader::pack_name;
+use crate::repo::config::generations;
 use crate::repo::config::{Config, ConfigError, RepositoryId};
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::keys::slots::SlotError;
+use crate::repo::keys::slots::open::renewed;
 use crate::repo::keys::slots::open::{SlotPreference, open_any};
 use crate::repo::open::pin::{Known, PinError};
 use crate::repo::snapshot::session::SessionError;
@@ -135,6 +137,16 @@ impl Repository {
             return self.clone();
         }
         Self { client: self.client.remembering(), ..self.clone() }
+    }
+
+    /// The same repository with its newest keys, for a process that outlasts a `key rotate`.
+    pub fn with_newest_keys(&self) -> Result<Self, OpenError> {
+        let newest = generations::newest(&self.client).map_err(OpenError::Store)?;
+        if newest.is_none_or(|number| number as usize <= self.keyring.contents().keys.len()) {
+            return Ok(self.clone());
+        }
+        let config = Config::load(&self.client)?;
+        Ok(Self { keyring: renewed(&self.client, &config, &self.keyring)?, config, ..self.clone() })
     }
 
     /// The same repository, as another `client` shows it.

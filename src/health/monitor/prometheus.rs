@@ -111,7 +111,7 @@ const LOG: &[Metric<LogHealth>] = &[
     ("wal_window_end_timestamp_seconds", "The latest one, when the repository was last looked at.", |log| {
         seconds(log.until)
     }),
-    ("wal_gaps", "Gaps in the log within that window.", |log| Some(log.gaps.len() as f64)),
+    ("wal_gaps", "Gaps in the WAL within that window.", |log| Some(log.gaps.len() as f64)),
     ("wal_waiting_segments", "Segments that the server has yet to archive.", |log| number(log.waiting)),
     ("wal_lag_seconds", "How long the oldest of them has waited.", |log| number(log.lag_seconds)),
 ];

@@ -62,7 +62,7 @@ impl Runner<'_> {
                 without(run(Input::Bytes(secret.expose().as_bytes()))?, &secret)
             }
             Stdin::Log(_) => {
-                return Err(StepError::failed("only the load of a database reads its log".into()));
+                return Err(StepError::failed("only the load of a database reads its WAL".into()));
             }
             Stdin::Entry(path) => {
                 let path = SnapPath::parse(path.as_bytes())?;

@@ -236,7 +236,7 @@ const DATABASES: &[Field] = &[
     field(
         "at",
         Kind::Text,
-        "Recover base backups of PostgreSQL to this time, to `latest`, `random`, a position in the log or a \
+        "Recover base backups of PostgreSQL to this time, to `latest`, `random`, a position in the WAL or a \
          restore point. It must lie after the snapshot, and is fixed when the plan is built.",
     ),
     field("timeline", Kind::Integer(1, 4_294_967_295), "With `at`: the timeline to follow."),

@@ -72,7 +72,7 @@ impl Recovery {
         lines.extend(self.map.iter().map(|(from, to)| format!("put {from} in {to}")));
         let replay = self.replay.as_ref().map(|replay| &replay.stretch);
         lines.extend(
-            replay.map(|Stretch { from, to, .. }| format!("replay the archived log from {from} to {to}")),
+            replay.map(|Stretch { from, to, .. }| format!("replay the archived WAL from {from} to {to}")),
         );
         // A value may hold a password.
         lines.extend(self.settings.keys().map(|name| format!("set {name}")));

@@ -131,8 +131,8 @@ fn a_server_that_was_rolled_back_is_not_mixed_with_its_lost_future() {
     fs::remove_dir_all(&data).unwrap();
     fs::rename(&image, &data).unwrap();
     pg.start();
-    assert!(pg.ends(1, &["wal", "setup"]).stderr.contains("another server's log"));
-    assert!(pg.ends(3, &["backup", "db"]).stderr.contains("another server's log"));
+    assert!(pg.ends(1, &["wal", "setup"]).stderr.contains("another server's WAL"));
+    assert!(pg.ends(3, &["backup", "db"]).stderr.contains("another server's WAL"));
     assert!(pg.ends(5, &["status"]).stdout.contains("another server's"));
     pg.refuses(&["--at", "latest"], 2, "without --at");
 

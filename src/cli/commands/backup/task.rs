@@ -1,8 +1,10 @@
 //! Turns arguments and configuration into the backups to run.
 
+use std::collections::HashSet;
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io::{self, Read};
+use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -15,6 +17,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::settings::model::{Job, JobSettings};
 use crate::cli::settings::protect::{FreezeSettings, SnapshotSettings};
+use crate::filter::Filter;
 use crate::filter::{FilterOptions, read_exclude_file};
 use crate::job::spec;
 use crate::repo::tree::live_servers::Family;
@@ -23,6 +26,8 @@ use crate::sources::catalogue::Leniency;
 use crate::sources::named;
 use crate::sys::clock::SystemClock;
 use crate::sys::dialogue::PatientStdin;
+use crate::sys::file::absolute;
+use crate::sys::stat::FileKind;
 use crate::system::capture::Options;
 use crate::system::freeze::FreezeSpec;
 use crate::system::volume::Method;
@@ -82,7 +87,7 @@ pub fn typed((name, job): Job<'_>) -> spec::Job {
 pub fn work(args: &Args, context: &Context, job: Option<Job<'_>>) -> Result<spec::Work, Failure> {
     let listed = listed(args, context, job.map(|(_, job)| job))?;
     let source = match job {
-        None => typed_source(args, args.sources.iter().map(PathBuf::from).chain(listed).collect()),
+        None => typed_source(args, args.sources.iter().map(PathBuf::from).chain(listed.clone()).collect()),
         Some((_, job)) => match &job.stream {
             Some(_) if !listed.is_empty() => {
                 return Err(Failure::usage("a job that backs up a stream takes no list of files"));
@@ -92,7 +97,7 @@ pub fn work(args: &Args, context: &Context, job: Option<Job<'_>>) -> Result<spec
                 program: stream.program.first().map(OsString::from).unwrap_or_default(),
                 arguments: stream.program.iter().skip(1).map(OsString::from).collect(),
             },
-            None if !listed.is_empty() => Source::Paths([job.sources.clone(), listed].concat()),
+            None if !listed.is_empty() => Source::Paths([job.sources.clone(), listed.clone()].concat()),
             None if job.sources.is_empty() && (!job.database.is_empty() || job.system == Some(true)) => {
                 Source::Attachments
             }
@@ -101,8 +106,13 @@ pub fn work(args: &Args, context: &Context, job: Option<Job<'_>>) -> Result<spec
     };
     let settings = job.map(|(_, job)| job);
     let all = context.settings()?.job.values().flat_map(|job| &job.database);
+    let options = options(args, context, job, source)?;
+    if let Some(path) = first_excluded(&listed, &options.filter) {
+        context.output.warning(&format!("excludes do not apply to the paths in a list, so {} and any others like it are backed up; filter the \
+             list instead", escape::path(path)));
+    }
     Ok(spec::Work {
-        options: options(args, context, job, source)?,
+        options,
         project: settings.and_then(project),
         project_record: None,
         dumps: Vec::new(),
@@ -144,6 +154,23 @@ fn listed(args: &Args, context: &Context, job: Option<&JobSettings>) -> Result<V
         paths.extend(found);
     }
     Ok(paths)
+}
+
+/// The first of the `listed` paths that a pattern would leave out, if it were not a source.
+fn first_excluded<'p>(listed: &'p [PathBuf], rules: &FilterOptions) -> Option<&'p PathBuf> {
+    if listed.is_empty() || rules.exclude.len() + rules.iexclude.len() + rules.exclude_files.len() == 0 {
+        return None;
+    }
+    let (rules, mut seen) = (Filter::new(rules.clone()).ok()?.of_stored(), HashSet::new());
+    let is_out = |path: &Path, kind| rules.judge_unseen(path.as_os_str().as_bytes(), Some(kind)).is_some();
+    listed.iter().find(|path| {
+        let path = absolute(path);
+        let mut above = path
+            .ancestors()
+            .skip(1)
+            .take_while(|one| one.parent().is_some() && seen.insert(one.to_path_buf()));
+        is_out(&path, FileKind::File) || above.any(|one| is_out(one, FileKind::Dir))
+    })
 }
 
 fn read_list(file: &Path, context: &Context) -> io::Result<Vec<u8>> {

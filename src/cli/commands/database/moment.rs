@@ -34,7 +34,7 @@ use crate::text::escape;
 /// The options for a base backup of PostgreSQL.
 #[derive(Clone, Debug, clap::Args)]
 pub struct MomentArgs {
-    /// Recover a PostgreSQL cluster to a time, `latest`, a position in its log, or a restore point
+    /// Recover a PostgreSQL cluster to a time, `latest`, a position in its WAL, or a restore point
     ///
     /// Needs `point_in_time` in the job. The result holds every transaction up to the first that committed
     /// after the time: "14:06:59", "2026-12-01 14:06:59.25+01". The base backup is chosen among the snapshots
@@ -167,7 +167,7 @@ impl MomentArgs {
             if is_stored(&first)? {
                 return Ok(());
             }
-            let text = format!("{place} has the segment {first}, which the repository lacks");
+            let text = format!("{place} has the WAL segment {first}, which the repository lacks");
             if target.replace {
                 let hint = format!(
                     "store it with {}, and repeat this; `--at {}` does without it",

@@ -14,6 +14,7 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::system::action::task::Task;
 use crate::system::action::{Action, Operation};
+use crate::text::escape;
 use crate::text::format;
 
 /// An action for display.
@@ -82,15 +83,16 @@ pub fn show(
     }
     let mut text = String::new();
     for action in &actions {
+        let title = escape::text(action.title);
         // Writing to a string cannot fail.
         let _ = match action.duration_seconds {
-            None if !dry_run => writeln!(text, "{}: NOT DONE", action.title),
-            None => writeln!(text, "# {}\n{}\n", action.title, action.commands.join("\n")),
-            Some(_) if action.was_done => writeln!(text, "{}: was done by an earlier attempt", action.title),
+            None if !dry_run => writeln!(text, "{title}: NOT DONE"),
+            None => writeln!(text, "# {title}\n{}\n", escape::lines(&action.commands.join("\n"))),
+            Some(_) if action.was_done => writeln!(text, "{title}: was done by an earlier attempt"),
             Some(seconds) => {
                 let elapsed = format::duration(Duration::from_secs_f64(seconds));
                 let errors = if action.accepted.is_some() { ", WITH ERRORS" } else { "" };
-                writeln!(text, "{}: done in {elapsed}{errors}", action.title)
+                writeln!(text, "{title}: done in {elapsed}{errors}")
             }
         };
     }

@@ -21,13 +21,13 @@ use crate::sys::file::absolute;
 /// The status that makes the server give up.
 pub const FATAL: u8 = 200;
 
-/// Fetch a file of the log: PostgreSQL's restore_command
+/// Fetch a WAL file: PostgreSQL's restore_command
 ///
 /// For a standby, or a recovery by hand; `lifeboat database restore --at` does not need it. Needs a
 /// restorer's key. The next segments are fetched too, into the cache directory.
 ///
-/// Exit status 1 only if the log ends before this file. Every other failure has status 200, at which the
-/// server stops, rather than take it for the end of the log.
+/// Exit status 1 only if the WAL ends before this file. Every other failure has status 200, at which the
+/// server stops, rather than take it for the end of the WAL.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat wal fetch %f %p --repo s3://backups/db --identity /var/lib/postgresql/restorer.key":
@@ -62,7 +62,7 @@ pub fn status(result: &CommandResult) -> u8 {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     if File::parse(&args.name).is_none() {
-        return Err(Failure::usage(format!("{:?} is not the name of a file of the log", args.name)));
+        return Err(Failure::usage(format!("{:?} is not the name of a WAL file", args.name)));
     }
     let here = |error| Failure::from(error).hint("run this in the data directory, or give --system");
     let system = args.system.map_or_else(|| system_of(Path::new("")), Ok).map_err(here)?;

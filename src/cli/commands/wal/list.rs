@@ -16,7 +16,7 @@ use crate::sys::clock::SystemClock;
 use crate::text::table::Table;
 use crate::text::{escape, format};
 
-/// Show the archived log of each cluster: from when to when it can be recovered, and its gaps
+/// Show the archived WAL of each cluster: from when to when it can be recovered, and its gaps
 ///
 /// Needs a maintainer's key, to find the base backups. Exit status 4 if there is a gap; a segment that is known to
 /// be damaged is one.
@@ -75,7 +75,7 @@ pub fn run(_: &Args, context: &Context) -> CommandResult {
     if context.output.json {
         context.output.document(&object! { schema: "lifeboat.wal-list/1", logs: &logs })?;
     } else if logs.is_empty() {
-        context.output.note("no server archives its log here; `lifeboat man point-in-time` says how");
+        context.output.note("no server archives its WAL here; `lifeboat man point-in-time` says how");
     } else {
         context.output.table(&table(&logs))?;
     }

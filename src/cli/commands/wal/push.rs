@@ -24,7 +24,7 @@ use crate::store::key::Key;
 use crate::sys::file::read_bounded;
 use crate::text::escape;
 
-/// Store a file of the log: PostgreSQL's archive_command
+/// Store a WAL file: PostgreSQL's archive_command
 ///
 /// Exit status 0 means that the file is durable in the repository. Storing the same file again succeeds; it
 /// takes the place of an object that is known to be damaged. Other contents under a name that is taken fail.
@@ -50,7 +50,7 @@ pub struct Args {
     #[arg(long)]
     pub alone: bool,
 
-    /// Only test whether this account and key can store the log
+    /// Only test whether this account and key can store the WAL
     #[arg(long, conflicts_with = "path")]
     pub check: bool,
 }

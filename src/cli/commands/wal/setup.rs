@@ -29,7 +29,7 @@ const RELOAD: &str = "SELECT pg_reload_conf();";
 /// The pause between two looks for the segment.
 const LOOK: Duration = Duration::from_millis(200);
 
-/// Make PostgreSQL archive its log into the repository, and prove it with one segment
+/// Make PostgreSQL archive its WAL into the repository, and prove it with one segment
 ///
 /// For each database with `point_in_time` in a job. Without --apply, it prints the settings that the server
 /// lacks. With it, it writes the directory `lifeboat` into the server's data directory (a script, the
@@ -214,7 +214,7 @@ fn prove(
         }
         None => "the server archives elsewhere, or is behind; try --apply, or a longer --wait".to_owned(),
     };
-    Err(Failure::new(ErrorKind::Failed, format!("the segment {segment} has not reached the repository"))
+    Err(Failure::new(ErrorKind::Failed, format!("the WAL segment {segment} has not reached the repository"))
         .hint(hint))
 }
 
@@ -228,7 +228,7 @@ fn told(row: &Row<'_>, args: &Args) -> String {
     };
     set + &match row.state {
         State::NeedsSettings => format!(
-            "{name}: the server does not archive its log with Lifeboat. It needs\n{statements}and the files \
+            "{name}: the server does not archive its WAL with Lifeboat. It needs\n{statements}and the files \
              of that command; `lifeboat wal setup --apply` does both\n"
         ),
         State::NeedsRestart => format!("{name}: restart the server, and run `lifeboat wal setup` again\n"),

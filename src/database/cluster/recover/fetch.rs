@@ -175,7 +175,7 @@ fn unpack(
     if server.major >= MANIFEST_SINCE {
         server.verify(stage)?;
     } else if !exists(&stage.join("backup_label")) || names(&stage.join(LOG)).len() < 2 {
-        return Err(RecoveryError::failed("the base backup lacks its label or its log"));
+        return Err(RecoveryError::failed("the base backup lacks its label or its WAL"));
     }
     let auto = fs::read(stage.join(AUTO)).ok().filter(|_| !stage.join(AUTO).is_symlink()).unwrap_or_default();
     forbid_start(site)?;

@@ -201,7 +201,7 @@ pub fn replay(
         return Ok(Replayed { limits: replaying.limits, has_run: false, has_new_unlogged: false, log_sizes });
     }
     let known = unlogged(replaying.site);
-    supply.reading.monitor.event(Event::Stage("replaying the log"));
+    supply.reading.monitor.event(Event::Stage("replaying the WAL"));
     let reader = Reader::open(repository, Some(supply.snapshot), supply.trusts_removed_keys)?;
     let interrupt = supply.reading.interrupt;
     // The new timeline must get a number that no other has.
@@ -367,7 +367,7 @@ impl Replaying<'_, '_> {
             || !if is_standby { run.log.contains("shutdown at recovery target") } else { run.was_ready }
         {
             return Err(failed(
-                "the server could not replay the log (--set gives it further settings)".into(),
+                "the server could not replay the WAL (--set gives it further settings)".into(),
             ));
         }
         if is_standby {

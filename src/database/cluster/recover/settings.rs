@@ -284,7 +284,7 @@ impl Settled {
             if let Some(later) = files.map(File::timeline).filter(|timeline| *timeline > followed).max() {
                 self.add("recovery_target_timeline", followed);
                 self.remarks.push(format!(
-                    "the log has the timeline {later}, so recovery_target_timeline holds it to {followed}"
+                    "the WAL has the timeline {later}, so recovery_target_timeline holds it to {followed}"
                 ));
             }
             let primary = primary(site, supply);

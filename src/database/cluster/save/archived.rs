@@ -19,7 +19,7 @@ use crate::repo::snapshot::attachment::{Attachment, ContributeError};
 use crate::repo::wal::base::APART;
 use crate::repo::wal::name::{Lsn, segment_name};
 
-const LOG: &str = "the archived log";
+const LOG: &str = "the archived WAL";
 /// How long the archiver may store nothing at all; longer than a quiet primary keeps a segment.
 const PATIENCE: Duration = Duration::from_secs(90);
 /// The server tries this often, and then waits for a minute.
@@ -41,7 +41,7 @@ impl Saving<'_> {
             .as_deref()
             .is_some_and(|command| command.contains(&format!("{DIRECTORY}/push")));
         if !archiving.is_on() {
-            faults.push("the server does not archive its log with Lifeboat".to_owned());
+            faults.push("the server does not archive its WAL with Lifeboat".to_owned());
         } else if is_ours {
             faults.extend(self.faults_of_files(is_here)?);
         }
@@ -149,7 +149,7 @@ impl Saving<'_> {
                 return Ok(Some(format!("the server cannot archive {name} (its log says why)")));
             }
             if since.elapsed() > PATIENCE {
-                return Ok(Some(format!("the segment {name} has not reached the repository")));
+                return Ok(Some(format!("the WAL segment {name} has not reached the repository")));
             }
             thread::sleep(pause);
             pause = (pause * 3 / 2).min(LOOKS.1);

@@ -123,7 +123,7 @@ impl HeldLog {
                     if saving.slot.is_some() { "max_slot_wal_keep_size" } else { "max_replication_slots" };
                 let (position, directory) = (Lsn(number << size_bits), self.directory.display());
                 return Err(ContributeError(format!(
-                    "the log from {position} on, which this backup needs, is gone from {directory}; raise {limit}"
+                    "the WAL from {position} on, which this backup needs, is gone from {directory}; raise {limit}"
                 )));
             };
             self.put(saving, name, &segment)?;

@@ -60,7 +60,7 @@ fn report_unsound(log: &Log, gaps: &[(Gap, bool)], findings: &mut Findings) {
                 "wal-damaged",
                 key,
                 what,
-                "a sound object has this file of the log; both leave with the window",
+                "a sound object has this file of the WAL; both leave with the window",
             );
             continue;
         }
@@ -83,9 +83,9 @@ fn check_chain(context: &Context<'_>, log: &Log, gaps: Vec<(Gap, bool)>, finding
         let what = match (gap.flaw, gap.numbers.clone().count()) {
             // An accepted loss is known by these words.
             (Flaw::Missing, count) => {
-                format!("the log lacks {count} of its segments from here on; no recovery passes them")
+                format!("the WAL lacks {count} of its segments from here on; no recovery passes them")
             }
-            _ => format!("the log {}; no recovery passes that", gap.describe()),
+            _ => format!("the WAL {}; no recovery passes that", gap.describe()),
         };
         if !gap.is_settled(context.now) {
             findings.warning("wal-gap", object(&gap.name), what, "they may be on their way: check again");
@@ -106,7 +106,7 @@ fn read_files(
     findings: &mut Findings,
 ) -> Result<Unsound, CheckError> {
     let (repository, mut unsound) = (context.repository.repository(), Unsound::new());
-    if let Err(error) = repository.keyring().need(Role::Restorer, "reading the log of a database") {
+    if let Err(error) = repository.keyring().need(Role::Restorer, "reading the WAL of a database") {
         findings.unchecked(chain(&error));
         findings.lacks_key = true;
         return Ok(unsound);

@@ -81,7 +81,7 @@ impl<'a> Reader<'a> {
         base: Option<&'a Snapshot>,
         trusts_all: bool,
     ) -> Result<Self, WalError> {
-        repository.keyring().need(Role::Restorer, "reading the log of a database")?;
+        repository.keyring().need(Role::Restorer, "reading the WAL of a database")?;
         let members = (!trusts_all).then(|| Members::load(repository)).transpose()?;
         Ok(Self { repository, members, base })
     }

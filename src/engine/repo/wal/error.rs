@@ -34,11 +34,11 @@ pub enum WalError {
     Damaged { key: String, what: String },
     #[error("{name} cannot be stored: {what}")]
     Encode { name: String, what: String },
-    #[error("the log lacks the segment {name}, and does not end before it{reach}")]
+    #[error("the archive lacks the WAL segment {name}, and does not end before it{reach}")]
     Gap { name: String, reach: String },
 
     #[error(
-        "the server ran with wal_level = minimal from the segment {name} on, and no recovery passes that; \
+        "the server ran with wal_level = minimal from the WAL segment {name} on, and no recovery passes that; \
          `--at {start}` recovers up to there"
     )]
     Minimal { name: String, start: Lsn },

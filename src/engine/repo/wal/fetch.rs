@@ -103,7 +103,7 @@ fn absent(reader: &Reader<'_>, system: u64, name: &str, file: File) -> Result<Ab
         return Err(StoreError::Quorum { location, key, action: "look for", why }.into());
     }
     if log.files.is_empty() {
-        return Err(WalError::Unclear(format!("the repository has no log of system {system}")));
+        return Err(WalError::Unclear(format!("the repository has no WAL of system {system}")));
     }
     if let Some((key, what)) = log.damaged.first_key_value() {
         return Err(WalError::Damaged { key: key.clone(), what: what.clone() });

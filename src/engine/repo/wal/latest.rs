@@ -69,6 +69,6 @@ impl Rival<'_> {
         let (own, other) = (chosen.timeline, self.line.timeline);
         let until =
             self.last.map(|last| format!(", with transactions until {}", exact(last))).unwrap_or_default();
-        format!("this follows timeline {own}; the log also has timeline {other}{until}: `--timeline {other}`")
+        format!("this follows timeline {own}; the WAL also has timeline {other}{until}: `--timeline {other}`")
     }
 }

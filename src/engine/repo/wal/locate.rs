@@ -82,7 +82,7 @@ impl<'b> Search<'_, 'b> {
         let Some(newest) = newest else {
             let all: Vec<String> = self.log.lines.iter().map(|line| line.timeline.to_string()).collect();
             return Err(WalError::Unclear(format!(
-                "the log has no such timeline; it has {}",
+                "the WAL has no such timeline; it has {}",
                 all.join(", ")
             )));
         };
@@ -130,7 +130,7 @@ impl<'b> Search<'_, 'b> {
         let found = on_line.rfind(|base| fits(base));
         if let Some(base) = found.filter(|base| base.is_apart) {
             return Err(WalError::NoBase(format!(
-                "another server has written the log where the base backup in snapshot {} lies, so that can be \
+                "another server has written the WAL where the base backup in snapshot {} lies, so that can be \
                  restored only as it is, without --at",
                 base.snapshot.id.short()
             )));
@@ -225,7 +225,7 @@ impl<'b> Search<'_, 'b> {
         let is_plain = |error: &WalError| matches!(error, WalError::Beyond(_) | WalError::NoBase(_));
         let Some((line, base, stop)) = found.into_iter().max_by_key(|(_, _, stop)| stop.moment) else {
             let worst = failed.into_iter().map(|(_, error)| error).max_by_key(|error| !is_plain(error));
-            return Err(worst.unwrap_or_else(|| WalError::Unclear("the log is empty".into())));
+            return Err(worst.unwrap_or_else(|| WalError::Unclear("the WAL is empty".into())));
         };
         // An ancestor that cannot be followed may have been in use then.
         let hides = |(timeline, error): &(u32, WalError)| *timeline < line.timeline && !is_plain(error);
@@ -254,7 +254,7 @@ impl<'b> Search<'_, 'b> {
         let Some((last, ..)) = along.iter().find(|(_, stored, _)| stored.last_commit() > Some(time)) else {
             let last = self.log.last_commit(line).map(|last| format!("; its last one is of {}", exact(last)));
             return Err(WalError::Beyond(format!(
-                "the log has no transaction after {}, so it may lack some before{}; `--at latest` takes all \
+                "the WAL has no transaction after {}, so it may lack some before{}; `--at latest` takes all \
                  that it has",
                 exact(time),
                 last.unwrap_or_default()
@@ -302,7 +302,7 @@ impl<'b> Search<'_, 'b> {
         match points.into_iter().collect::<Vec<_>>()[..] {
             [((position, _), (line, _))] => self.at_position(line, position),
             [] => Err(WalError::Unclear(format!(
-                "the log has no restore point {wanted:?}; it has {}",
+                "the WAL has no restore point {wanted:?}; it has {}",
                 if others.is_empty() { "none".into() } else { list(others.into_iter().collect()) }
             ))),
             ref several => {

@@ -92,7 +92,7 @@ pub enum Flaw {
 }
 
 impl Gap {
-    /// What is wrong, in words that follow "the log".
+    /// What is wrong, in words that follow "the WAL".
     pub fn describe(&self) -> String {
         let (name, count) = (&self.name, self.numbers.clone().count());
         match self.flaw {
@@ -404,12 +404,12 @@ impl Log {
         let (name, position) = (self.name(line, number), Lsn(number << self.size_bits));
         if self.along(line, number).is_empty() && self.lost_end(line) < Some(number) {
             return WalError::Beyond(format!(
-                "the log ends before the segment {name}; `--at latest` takes all of it"
+                "the WAL ends before the segment {name}; `--at latest` takes all of it"
             ));
         }
         if self.along(line, 0).first().is_some_and(|(first, ..)| *first > number) {
             return WalError::NoBase(format!(
-                "the log begins after the segment {name}, which the target needs; `lifeboat wal list` shows how far \
+                "the WAL begins after the segment {name}, which the target needs; `lifeboat wal list` shows how far \
                  back it reaches"
             ));
         }

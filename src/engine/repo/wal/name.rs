@@ -40,7 +40,7 @@ impl FromStr for Lsn {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let halves = text.split_once('/').and_then(|(high, low)| number(high).zip(number(low)));
-        let (high, low) = halves.ok_or("a position in the log is written like 0/16B3748")?;
+        let (high, low) = halves.ok_or("a position in the WAL is written like 0/16B3748")?;
         Ok(Self(u64::from(high) << 32 | u64::from(low)))
     }
 }

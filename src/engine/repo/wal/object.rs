@@ -91,7 +91,7 @@ impl Plain {
             File::Segment(place) => {
                 let header = Header::of(&contents).ok_or_else(|| not_log("it is not a whole segment"))?;
                 if place.number(header.size_bits) != header.start.0 >> header.size_bits {
-                    return Err(not_log("it holds another part of the log than its name says"));
+                    return Err(not_log("it holds another part of the WAL than its name says"));
                 }
                 (header.system, Some(summarise(&contents, &header)))
             }
@@ -145,7 +145,7 @@ impl Plain {
 pub fn identities(keyring: &Keyring, file: File) -> Result<&[Identity], KeyError> {
     match file {
         File::History(_) => Ok(keyring.index_identities()),
-        _ => keyring.data_identities("reading the log of a database"),
+        _ => keyring.data_identities("reading the WAL of a database"),
     }
 }
 

@@ -70,7 +70,7 @@ impl Stretch {
         match log.lines.iter().find(|line| line.timeline == self.timeline) {
             _ if numbers.is_empty() => Ok((histories, Vec::new())),
             Some(line) => Ok((histories, log.chain(line, numbers)?)),
-            None => Err(WalError::Beyond(format!("the log has no timeline {} any more", self.timeline))),
+            None => Err(WalError::Beyond(format!("the WAL has no timeline {} any more", self.timeline))),
         }
     }
 }

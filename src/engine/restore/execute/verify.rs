@@ -42,8 +42,12 @@ impl Run<'_> {
         let placements = items.placements();
         parallel::for_each(self.workers, placements.len(), STEP, start, |checker, at| {
             let placement = &placements[at];
-            if is_written(placement.item) && !self.reads_back(checker, placement).unwrap_or(false) {
-                wrong[placement.item as usize].store(true, Ordering::Relaxed);
+            match is_written(placement.item).then(|| self.reads_back(checker, placement)) {
+                Some(Ok(false)) => wrong[placement.item as usize].store(true, Ordering::Relaxed),
+                Some(Err(error)) => {
+                    self.fail_text(placement.item, format!("it cannot be read back: {}", error.source), false)
+                }
+                _ => {}
             }
             !self.stopped()
         });
@@ -75,7 +79,7 @@ impl Run<'_> {
         let items = &self.plan.items;
         if checker.open.as_ref().is_none_or(|(number, _)| *number != placement.item) {
             let dir = checker.dirs.get(items.get(placement.item).parent)?;
-            let (file, _) = dir.handle().open_regular_child(items.name(placement.item))?;
+            let file = dir.open_own_file(items.name(placement.item))?;
             checker.open = Some((placement.item, file));
         }
         let Some((_, file)) = &checker.open else { return Ok(false) };

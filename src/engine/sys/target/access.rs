@@ -2,8 +2,10 @@
 //!
 //! Afterwards, restored directories get their final permissions, and their ancestors get their old ones back.
 
+use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
+use std::sync::{Mutex, PoisonError};
 
 use rustix::fs::{AtFlags, CWD, Mode, OFlags};
 use rustix::io::Errno;
@@ -53,6 +55,34 @@ impl TargetDir {
             Ok(opened) => Ok(OpenedUp { path, ..opened }),
             Err(error) => Err(SysError::new("open up the directory", path, error)),
         }
+    }
+
+    /// Opens the regular file `name` that this process has restored, even if its mode forbids its owner to read it.
+    pub fn open_own_file(&self, name: &[u8]) -> SysResult<File> {
+        // Another thread would take the lent right for a part of the mode.
+        static TURN: Mutex<()> = Mutex::new(());
+        let refusal = match self.handle().open_regular_child(name) {
+            Err(error) if error.io_kind() == io::ErrorKind::PermissionDenied => error,
+            opened => return opened.map(|(file, _)| file),
+        };
+        let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+        let lend = || {
+            let place = rustix::fs::openat(
+                self,
+                name,
+                OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC,
+                Mode::empty(),
+            )
+            .ok()?;
+            let mode12 = Stat::of_fd(&place).ok().filter(|stat| stat.kind == FileKind::File)?.mode12;
+            let lent =
+                OpenedUp { place, path: self.place().path_of(name), mode12: Some(mode12), flags: None };
+            lent.set_mode(mode12 | 0o400).ok().map(|()| lent)
+        };
+        let lent = lend().ok_or(refusal)?;
+        let opened = self.handle().open_regular_child(name);
+        lent.close_again()?;
+        opened.map(|(file, _)| file)
     }
 
     /// Makes this directory itself writable; see [`TargetDir::open_up`].

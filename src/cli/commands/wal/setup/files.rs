@@ -112,7 +112,7 @@ pub fn install(
     }
 }
 
-/// The key that the server has, or that a failed attempt has made, if its log counts for the backups of `host`.
+/// The key that the server has, or that a failed attempt has made, if its WAL counts for the backups of `host`.
 fn usable_key(
     home: &Home<'_>,
     repository: &Repository,

@@ -237,32 +237,9 @@ impl Search<'_> {
             }
         })?;
         if contents.keys.len() < self.config.public.generations.len() {
-            self.renew(&mut contents, name)?;
+            renew(self.client, self.config, &mut contents, name)?;
         }
         Ok(Some(Keyring::from_contents(contents, self.config, name)?))
-    }
-
-    /// Adds keys from rotations since the slot was created. Without them, the slot can only read older data.
-    fn renew(&self, contents: &mut Contents, name: &str) -> Result<(), SlotError> {
-        let key = renewal_key(name, self.config.current())?;
-        let identities = [contents.own_identity()];
-        let open = |sealed: &Bytes| sealed::open(&identities, sealed);
-        let plain = match spare::get_verified(self.client, &key, limits::SLOT_MAX_BYTES, open) {
-            Ok(plain) => Zeroizing::new(plain),
-            Err(Unread::Store(StoreError::NotFound { .. })) => return Ok(()),
-            Err(Unread::Store(source)) => {
-                return Err(SlotError::store(name, source));
-            }
-            Err(Unread::Damaged(source)) => return Err(SlotError::Open { slot: name.into(), source }),
-        };
-        let renewal = Renewal::decode(&plain).map_err(|_| KeyError::Malformed {
-            slot: name.into(),
-            what: "its newer keys are not valid keys",
-        })?;
-        contents.keys = renewal.keys;
-        // `Keyring::from_contents` checks that the private keys match these public keys.
-        contents.public.generations.clone_from(&self.config.public.generations);
-        Ok(())
     }
 
     /// The bytes of a slot; `None` if it was deleted in the meantime.
@@ -283,4 +260,35 @@ impl Search<'_> {
             Err(source) => Err(SlotError::store(name, source)),
         }
     }
+}
+
+/// Adds keys from rotations since the slot was created. Without them, the slot can only read older data.
+fn renew(client: &Client, config: &Config, contents: &mut Contents, name: &str) -> Result<(), SlotError> {
+    let key = renewal_key(name, config.current())?;
+    let identities = [contents.own_identity()];
+    let open = |sealed: &Bytes| sealed::open(&identities, sealed);
+    let plain = match spare::get_verified(client, &key, limits::SLOT_MAX_BYTES, open) {
+        Ok(plain) => Zeroizing::new(plain),
+        Err(Unread::Store(StoreError::NotFound { .. })) => return Ok(()),
+        Err(Unread::Store(source)) => {
+            return Err(SlotError::store(name, source));
+        }
+        Err(Unread::Damaged(source)) => return Err(SlotError::Open { slot: name.into(), source }),
+    };
+    let renewal = Renewal::decode(&plain)
+        .map_err(|_| KeyError::Malformed { slot: name.into(), what: "its newer keys are not valid keys" })?;
+    contents.keys = renewal.keys;
+    // `Keyring::from_contents` checks that the private keys match these public keys.
+    contents.public.generations.clone_from(&config.public.generations);
+    Ok(())
+}
+
+/// `keyring` with the keys that its slot has been given since it was opened.
+pub fn renewed(client: &Client, config: &Config, keyring: &Keyring) -> Result<Keyring, SlotError> {
+    let mut contents = keyring.contents().clone();
+    // An exported key has no slot.
+    if renewal_key(keyring.origin(), config.current()).is_ok() {
+        renew(client, config, &mut contents, keyring.origin())?;
+    }
+    Ok(Keyring::from_contents(contents, config, keyring.origin())?)
 }
