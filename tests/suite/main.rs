@@ -32,6 +32,7 @@
 //! - `plan_runs`: what runs of plans leave behind, prove, are told, and ask at a terminal
 //! - `plan_sandbox`: databases and services that come up in a sandbox and are asked there
 //! - `sftp`: repositories on real SFTP servers, through bad lines, and their kits
+//! - `sftp_servers`: servers other than OpenSSH's, and which key logs in
 //! - `serve`: a host behind `lifeboat serve` can add backups, and its thief can harm none
 //! - `keys`: roles hold what their slots hold
 //! - `thief`: a stolen writer's key harms nobody else
@@ -77,6 +78,7 @@
 //! - `kit_archive`: a kit is enough, and tells no secret
 //! - `kit_keys`: after a change of keys, `status` and `kit test` say the same of a kit
 //! - `setup`: one command sets a machine up, and changes nothing unasked
+//! - `takeover`: `setup` after restic or `init`, with a schedule that has run
 //! - `nights`: a machine's life under systemd, from `setup` over bad nights to its loss and rescue
 //! - `schedule`: what runs by itself, by systemd, cron and CI systems
 //! - `demo`: the demo brings everything back
@@ -179,6 +181,7 @@ mod serve;
 mod servers;
 mod setup;
 mod sftp;
+mod sftp_servers;
 mod signals;
 #[path = "../support/skip.rs"]
 mod skip;
@@ -187,6 +190,7 @@ mod sources;
 mod sshd;
 mod stock;
 mod system;
+mod takeover;
 mod thief;
 mod tidy;
 mod trees;

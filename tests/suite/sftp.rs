@@ -24,7 +24,7 @@ use crate::sshd::{Machine, Sshd};
 use crate::world::{files_below, make_sample, noise};
 
 /// Runs the contract in numbered directories, whose addresses `url` gives.
-fn expect_contract(url: impl Fn(usize) -> String) {
+pub fn expect_contract(url: impl Fn(usize) -> String) {
     let count = AtomicUsize::new(0);
     check_contract(|| -> Arc<dyn Store> {
         let address = SshAddress::parse(&url(count.fetch_add(1, Ordering::Relaxed))).unwrap().unwrap();
