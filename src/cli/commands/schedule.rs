@@ -5,6 +5,7 @@ mod install;
 mod installed;
 mod last_valid;
 mod needs;
+mod place;
 mod tasks;
 pub mod trial;
 
@@ -16,7 +17,7 @@ use std::time::Duration;
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Interrupt;
 use crate::base::time::Clock as _;
-use crate::cli::commands::schedule::install::Place;
+use crate::cli::commands::schedule::place::Place;
 use crate::cli::commands::schedule::tasks::{plain, tasks};
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};

@@ -12,6 +12,7 @@ mod join;
 mod key;
 mod kit;
 mod machine;
+mod person;
 mod replacement;
 mod restic;
 mod rules;
@@ -105,7 +106,7 @@ pub struct Args {
     pub tell: Option<String>,
 
     /// The kind of that URL, if its host does not show it
-    #[arg(long, value_name = "TYPE", requires = "tell", value_parser = answers::HOOK_TYPES)]
+    #[arg(long, value_name = "TYPE", requires = "tell", value_parser = person::HOOK_TYPES)]
     pub tell_as: Option<String>,
 
     /// The mail server for --tell, as HOST or HOST:PORT
@@ -282,7 +283,8 @@ fn is_agreed(
         context.output.warning(&format!("restic has saved {}, which is not on this machine and will not be backed up; if it is a dump, see \
              lifeboat-databases(7)", escape::path(path)));
     }
-    if answers.is_some() && args.from_restic.is_some() {
+    let has_rules = !args.excludes.exclude_file.is_empty() && !args.retention.policy().is_empty();
+    if answers.is_some() && args.from_restic.is_some() && !has_rules {
         context.output.note("restic's snapshots do not record --exclude-file, --exclude-caches, --one-file-system or --keep-…: \
              setup takes the same options.");
     }

@@ -4,7 +4,7 @@
 
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::schedule::PlaceArgs;
-use crate::cli::commands::schedule::install::Place;
+use crate::cli::commands::schedule::place::Place;
 use crate::cli::commands::schedule::tasks::tasks;
 use crate::cli::context::Context;
 use crate::cli::environment;

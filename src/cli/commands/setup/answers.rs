@@ -5,8 +5,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::base::role::Role;
-use crate::cli::asking::answer;
 use crate::cli::commands::setup::join::{self, Rights};
+use crate::cli::commands::setup::person::{Person, Recipients};
 use crate::cli::commands::setup::restic::Restic;
 use crate::cli::commands::setup::work::OwnKey;
 use crate::cli::commands::setup::{Args, bucket, machine, rules, servers};
@@ -14,11 +14,9 @@ use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::joining::Invitation;
 use crate::cli::secrets;
-use crate::cli::secrets::TRIES;
 use crate::cli::settings::HOOK_FILE;
 use crate::cli::settings::model::{JobSettings, Settings};
 use crate::cli::settings::retention::RetentionSettings;
-use crate::notify::channel::url::{channel_type, is_like_ping};
 use crate::schedule::calendar::{Calendar, EXPECTED};
 use crate::store::{check_url, directory_of};
 use crate::sys::file::absolute;
@@ -28,87 +26,8 @@ use crate::text::escape;
 const USUAL_SOURCES: [&str; 4] = ["/etc", "/home", "/root", "/srv"];
 const USUAL_SCHEDULE: &str = "daily 02:17";
 pub const NEVER: &str = "never";
-/// The types of channel that need nothing but a URL.
-pub const HOOK_TYPES: [&str; 5] = ["webhook", "healthchecks", "slack", "discord", "teams"];
 /// The start of a configuration that `setup` has written.
 pub const MARK: &str = "# Made by `lifeboat setup`";
-
-/// Who is notified of failures.
-enum Recipients {
-    Nobody,
-    Mail { address: String, server: String },
-    Hook { url: String, kind: &'static str },
-}
-
-impl Recipients {
-    fn parse(text: &str) -> Result<Self, Failure> {
-        match text {
-            "nobody" => Ok(Recipients::Nobody),
-            _ if text.starts_with("https://") || text.starts_with("http://") => {
-                Ok(Recipients::Hook { url: text.into(), kind: "webhook" })
-            }
-            _ if text.contains('@') => Ok(Recipients::Mail { address: text.into(), server: String::new() }),
-            _ => Err(Failure::usage(format!("{text} is neither a mail address nor a URL nor `nobody`"))),
-        }
-    }
-}
-
-/// The person at the terminal.
-struct Person<'a> {
-    is_absent: bool,
-    context: &'a Context,
-}
-
-impl Person<'_> {
-    /// The type of channel for `url`. A wrong guess does harm: a heartbeat service takes any request for a success.
-    fn hook_type(&self, url: &str, given: Option<&str>) -> Result<&'static str, Failure> {
-        let given = given.or(channel_type(url));
-        if given.is_none() && url.contains("/api/push/") {
-            return Err(Failure::usage(
-                "that is a push address of Uptime Kuma, which would take an alarm for a success",
-            )
-            .hint("give a mail address, a webhook, or the ping address of Healthchecks"));
-        }
-        let (guess, all) =
-            (if is_like_ping(url) { "healthchecks" } else { "webhook" }, HOOK_TYPES.join(", "));
-        if given.is_none() && self.is_absent {
-            self.context.output.warning(match guess {
-"webhook" => "the address of --tell is assumed to be a webhook, which gets alarms as JSON. A heartbeat service \
-                     would count those as successes; --tell-as names the kind",
-_ => "the address of --tell is assumed to be a ping address of Healthchecks; --tell-as names the kind",
-});
-        }
-        self.ask(given, &format!("What kind of address is that: {all}"), guess, |typed| {
-            let known = HOOK_TYPES.into_iter().find(|kind| kind.eq_ignore_ascii_case(typed));
-            known.ok_or_else(|| Failure::usage(format!("{typed} is none of {all}")))
-        })
-    }
-
-    /// Parses the `given` option, or else asks until the answer is valid.
-    fn ask<T>(
-        &self,
-        given: Option<&str>,
-        question: &str,
-        usual: &str,
-        parse: impl Fn(&str) -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
-        if let Some(text) = given.or(self.is_absent.then_some(usual)) {
-            return parse(text);
-        }
-        let prompt =
-            if usual.is_empty() { format!("{question}: ") } else { format!("{question} [{usual}]: ") };
-        let mut tries = 1..TRIES;
-        loop {
-            let typed = answer(&prompt, "`lifeboat setup --help` has an option for each answer")?;
-            match parse(if typed.is_empty() { usual } else { &typed }) {
-                Err(failure) if tries.next().is_some() => {
-                    self.context.output.warn(&escape::lines(failure.message()))
-                }
-                parsed => return parsed,
-            }
-        }
-    }
-}
 
 pub struct Answers {
     /// The path of the configuration to write.
