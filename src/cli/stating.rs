@@ -245,3 +245,17 @@ fn guard_of_store((location, server): &(String, Option<ServerFacts>)) -> Option<
         _ => Some(Guard::Nothing),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_that_has_not_answered_is_not_taken_to_allow_deletes() {
+        assert_eq!(guard_of_store(&("ssh://nas/repo".into(), None)), None);
+        assert_eq!(
+            guard_of_store(&("ssh://nas/repo".into(), Some(ServerFacts::default()))),
+            Some(Guard::Nothing)
+        );
+    }
+}

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use serde::Serialize;
 
+use crate::base::password;
 use crate::text::style::Style;
 use crate::text::{escape, format};
 
@@ -74,15 +75,17 @@ impl Mistake {
         let end = floor(source, self.span.end.clamp(start, line_end));
         self.line = source[..start].matches('\n').count() + 1;
         self.column = source[line_start..start].chars().count() + 1;
-        let before = &source[line_start..start];
+        let before = password::hidden_in(&source[line_start..start]);
         self.before = match before.char_indices().nth_back(EXCERPT_MAX_CHARS) {
             Some((at, _)) => format!("…{}", &before[at..]),
-            None => before.to_owned(),
+            None => before,
         };
-        self.text = cut(source[start..end].trim_end(), EXCERPT_MAX_CHARS);
-        let line = format!("{}{}", self.before, cut(&source[start..line_end], EXCERPT_MAX_CHARS));
-        self.source_line = line.trim_end().to_owned();
-        self.message = cut(&self.message, MESSAGE_MAX_CHARS);
+        // Within one value, a password may contain blanks.
+        let value = password::hidden(&source[start..end]);
+        self.text = cut(value.trim_end(), EXCERPT_MAX_CHARS);
+        let rest = cut(&password::hidden_in(&(value + &source[end..line_end])), EXCERPT_MAX_CHARS);
+        self.source_line = password::hidden_in(format!("{}{rest}", self.before).trim_end());
+        self.message = cut(&password::hidden_in(&self.message), MESSAGE_MAX_CHARS);
     }
 
     /// The position and the message alone.

@@ -60,7 +60,8 @@ fn a_dump_that_is_not_taken_over_and_an_import_that_failed_are_not_called_done()
         ends 3 $setup --from-restic old --schedule never; grep /app.sql said
         rm -r .config .local old-lifeboat; mv old/data away
         ends 1 $setup --from-restic old data; lifeboat snapshots | grep files
-        ends 1 $setup; mv away old/data; ends 0 $setup; test $(lifeboat cat latest:/app.sql) = rows
+        ends 1 $setup; mv away old/data; ends 0 $setup
+        test $(lifeboat cat $(lifeboat find app.sql | cut -c-8):/app.sql) = rows
         rm -r old; ends 0 $setup; grep 'nothing is missing' said",
     );
 }

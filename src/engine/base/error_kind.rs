@@ -89,7 +89,9 @@ impl ErrorKind {
         match self {
             ErrorKind::Failed => "failed; the message names what and why",
             ErrorKind::Usage => "the command line or the configuration is wrong",
-            ErrorKind::Partial => "partial: done, but some sources could not be read",
+            ErrorKind::Partial => {
+                "partial: done, except for what is named, such as sources that could not be read"
+            }
             ErrorKind::Damage => "damage found in the repository",
             ErrorKind::Objective => "an objective was missed (RPO, RTO, drill overdue)",
             ErrorKind::Degraded => "degraded: done and safe, but a replica is down or behind",

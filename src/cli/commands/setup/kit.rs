@@ -14,7 +14,7 @@ use crate::cli::opening;
 use crate::cli::secrets::OtherKeys;
 use crate::cli::settings::model::JobSettings;
 use crate::repo::open::stores::Expect;
-use crate::sys::file::absolute;
+use crate::sys::file::{absolute, atomic_write, create_private_dir};
 use crate::text::escape;
 
 /// The step that creates the kit; `None` if the last kit is valid, up to date and matches the options.
@@ -63,7 +63,7 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
     Ok(Some(Step { what, work: Work::Kit(words) }))
 }
 
-/// Where the kit goes if the working directory is in a source. No backup takes the state directory.
+/// Where the kit goes if the working directory is in a source.
 fn place_apart(answers: Option<&Answers>, context: &Context) -> Result<Option<PathBuf>, Failure> {
     if !is_in_source(Path::new("."), answers, context) {
         return Ok(None);
@@ -73,7 +73,22 @@ fn place_apart(answers: Option<&Answers>, context: &Context) -> Result<Option<Pa
         .path("HOME")
         .filter(|home| home.is_dir() && !is_in_source(home, answers, context));
     let name = format!("{}-{}.tar", kits::FOLDER, own_host(context)?);
-    Ok(Some(home.map_or_else(|| context.state_dir(), Ok)?.join(name)))
+    Ok(Some(home.map_or_else(|| shelter(context), Ok)?.join(name)))
+}
+
+/// The kit's directory where all others are backed up.
+fn shelter(context: &Context) -> Result<PathBuf, Failure> {
+    Ok(context.state_dir()?.join("take-away"))
+}
+
+/// Makes that directory, if the command `words` writes there, and excludes it from every backup.
+pub fn prepare_place(words: &[OsString], context: &Context) -> Result<(), Failure> {
+    let shelter = shelter(context)?;
+    if words.iter().any(|word| Path::new(word).starts_with(&shelter)) {
+        create_private_dir(&shelter)?;
+        atomic_write(&shelter.join(".lifeboatignore"), b"*\n")?;
+    }
+    Ok(())
 }
 
 fn is_in_source(path: &Path, answers: Option<&Answers>, context: &Context) -> bool {

@@ -278,6 +278,7 @@ impl Step {
                 return run(["backup", job].map(Into::into).to_vec(), Input::Nothing, context);
             }
             Work::Kit(words) => {
+                kit::prepare_place(words, context)?;
                 let typed = passphrase.map_or("", SecretText::expose);
                 return run(words.clone(), Input::Bytes(typed.as_bytes()), context);
             }

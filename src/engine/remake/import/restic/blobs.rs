@@ -227,3 +227,14 @@ impl<'a> Blobs<'a> {
 pub fn not_indexed(id: &Id) -> String {
     format!("restic's index lacks the blob {}", id.short())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_blob_without_compression_may_have_null_for_its_length() {
+        let blob = serde_json::json!({"id": "ab".repeat(32), "offset": 0, "length": 40, "uncompressed_length": null});
+        assert_eq!(serde_json::from_str::<IndexBlob>(&blob.to_string()).unwrap().uncompressed_length, None);
+    }
+}
