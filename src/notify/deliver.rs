@@ -315,6 +315,7 @@ impl Notifier<'_> {
             token: &entry.token,
             contact,
             reached: &[],
+            lasting: self.lasting(&entry.event, channel),
             now: self.now(),
         }
     }

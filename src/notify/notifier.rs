@@ -10,12 +10,12 @@ use std::sync::Mutex;
 use std::time::Instant;
 
 use crate::base::time::{Clock, Timestamp};
-use crate::notify::channel::Secrets;
+use crate::notify::channel::{Secrets, ping};
 use crate::notify::disabled::DisabledChannels;
 use crate::notify::entry::{Acknowledgement, Delivery, Entry, State};
 use crate::notify::error::NotifyError;
 use crate::notify::event::{Action, Event, EventId, Outcome};
-use crate::notify::model::{Directory, Named, Rule};
+use crate::notify::model::{Channel, ChannelKind, Directory, Named, Rule};
 use crate::notify::outbox::Outbox;
 use crate::notify::route::{Route, RoutingKey, seconds};
 
@@ -111,6 +111,24 @@ impl<'a> Notifier<'a> {
         entry.acknowledged.is_empty()
             && entry.next_step().is_none()
             && recipients.into_iter().all(Delivery::is_lost)
+    }
+
+    /// The title of an unacknowledged problem, other than that of `event`, that was sent to the same check of
+    /// Healthchecks as `channel`. A check has one state, so a success of something else must not clear it.
+    pub(super) fn lasting(&self, event: &Event, channel: &Channel) -> Option<String> {
+        let ChannelKind::Healthchecks { url } = &channel.kind else { return None };
+        let is_same = |name: &String| {
+            let kind = self.directory.channels.get(name).map(|other| &other.kind);
+            matches!(kind, Some(ChannelKind::Healthchecks { url: other }) if other == url)
+        };
+        let holds = |one: &Entry| {
+            one.is_open()
+                && one.acknowledged.is_empty()
+                && one.event.key != event.key
+                && ping::holds_down(&one.event)
+                && one.deliveries.iter().flat_map(|delivery| &delivery.route).any(|hop| is_same(&hop.channel))
+        };
+        self.outbox.list().ok()?.entries.into_iter().rfind(holds).map(|one| one.event.title)
     }
 
     /// Whether `name` is a channel with `every`.

@@ -2,7 +2,7 @@
 
 use crate::notify::channel::url::extended;
 use crate::notify::channel::{Attempt, Message, Verdict, cut_bytes, judge, response_text};
-use crate::notify::event::Outcome;
+use crate::notify::event::{Event, Outcome};
 use crate::notify::model::SecretSource;
 use crate::sys::http::HttpRequest;
 
@@ -13,7 +13,13 @@ const BODY_MAX_BYTES: usize = 100_000;
 pub fn send(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -> Result<Verdict, Verdict> {
     let url = attempt.secret(url)?;
     let event = message.event;
+    let lasting =
+        message.lasting.as_ref().filter(|_| matches!(event.outcome, Outcome::Ok | Outcome::Degraded));
+    let reason =
+        lasting.map(|title| format!("Still open, until it ends or `lifeboat notify ack`: {title}\n\n"));
+    let body = reason.unwrap_or_default() + &message.whole();
     let what = match event.outcome {
+        _ if lasting.is_some() => "/fail",
         Outcome::Started => "/start",
         Outcome::Ok => "",
         // A notice is only logged, and counts as neither success nor failure.
@@ -24,7 +30,7 @@ pub fn send(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) ->
     let rid = event.details.get("run").filter(|run| is_uuid(run));
     let rid = rid.map(|rid| format!("rid={rid}"));
     let request = HttpRequest::new("POST", extended(url.expose(), what, rid.as_deref()))
-        .body("text/plain; charset=utf-8", cut_bytes(&message.whole(), BODY_MAX_BYTES));
+        .body("text/plain; charset=utf-8", cut_bytes(&body, BODY_MAX_BYTES));
     let answer = attempt.ask(&request)?;
     Ok(match answer.status {
         409 => Verdict::Refused(format!("{}: several checks have this slug", response_text(&answer))),
@@ -33,6 +39,16 @@ pub fn send(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) ->
         200 if answer.text().contains("(rate limited)") => Verdict::Later(None, "rate limited".into()),
         _ => judge(&answer, message.now),
     })
+}
+
+/// Whether a check stays down while `event` lasts. Runs by hand do not count, because no schedule ends their failure.
+pub fn holds_down(event: &Event) -> bool {
+    let is_by_hand = match event.kind.as_str() {
+        "backup" => event.job.is_none(),
+        kind => ["restore", "runbook", "runbook-step", "message", "call-tree"].contains(&kind),
+    };
+    !is_by_hand
+        && matches!(event.outcome, Outcome::Partial | Outcome::Failed | Outcome::Missed | Outcome::Damage)
 }
 
 fn is_uuid(text: &str) -> bool {

@@ -43,6 +43,7 @@ impl Sample {
         let words = Words { title: self.event.title.clone(), text: self.text.clone() };
         Message {
             reached: &[],
+            lasting: None,
             event: &self.event,
             trigger: None,
             action: self.action,

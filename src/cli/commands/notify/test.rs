@@ -148,6 +148,7 @@ fn attempt(
             token: "",
             contact: person,
             reached: &[],
+            lasting: None,
             now,
         };
         match (Attempt { channel, secrets: &secrets, limit: channel.timeout }).send(&message) {
