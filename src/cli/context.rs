@@ -33,6 +33,10 @@ use crate::store::side::share::Share;
 use crate::store::tuning::{Notice, Rates, Tuning};
 use crate::sys::{memory, signal, table, terminal};
 
+/// File in the state directory while `setup` tries the schedule. A shared ssh connection that is open then may be
+/// gone at night.
+pub const ON_TRIAL: &str = "schedule-on-trial";
+
 #[derive(Debug)]
 pub struct Context {
     /// Options typed before or after the command.
@@ -333,6 +337,8 @@ impl Context {
         tuning.uses_proxy = true;
         tuning.ssh.logins = self.environment.path("HOME").map(|home| home.join(".ssh/lifeboat"));
         tuning.ssh.may_prompt = terminal::is_attended() && !self.output.json;
+        tuning.ssh.shares_nothing =
+            !tuning.ssh.may_prompt && self.state_dir().is_ok_and(|state| state.join(ON_TRIAL).exists());
         let output = self.output;
         tuning.notice = Some(Notice(Arc::new(move |text| output.note(&format!("lifeboat: {text}")))));
         tuning

@@ -6,12 +6,13 @@ use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::schedule::PlaceArgs;
 use crate::cli::commands::schedule::place::Place;
 use crate::cli::commands::schedule::tasks::tasks;
-use crate::cli::context::Context;
+use crate::cli::context::{Context, ON_TRIAL};
 use crate::cli::environment;
 use crate::cli::exit::Failure;
 use crate::schedule::files::{CRON_PATH, Scheduler, Task};
 use crate::sys::child::Ending;
 use crate::sys::command::{Input, Invocation};
+use crate::sys::file::{atomic_write, remove_if_present};
 
 /// How the scheduled backups fared; the worst comes last.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,6 +23,14 @@ pub enum Trial {
 }
 
 pub fn run(context: &Context) -> Result<Trial, Failure> {
+    let mark = context.state_dir()?.join(ON_TRIAL);
+    atomic_write(&mark, b"")?;
+    let trial = run_each(context);
+    remove_if_present(&mark)?;
+    trial
+}
+
+fn run_each(context: &Context) -> Result<Trial, Failure> {
     let (place, mut worst) = (Place::new(&PlaceArgs::default(), context)?, Trial::Complete);
     for task in tasks(context)?.iter().filter(|task| task.job().is_some()) {
         let (scheduler, (ending, said)) = match place.scheduler {

@@ -70,6 +70,9 @@ pub fn login_options(address: &SshAddress, tuning: &SshTuning) -> Vec<OsString> 
             }
         }
     }
+    if tuning.shares_nothing {
+        set("ControlPath=none".into());
+    }
     if let Some(known_hosts) = &address.known_hosts {
         set(format!("UserKnownHostsFile={}", quoted(known_hosts)));
     }

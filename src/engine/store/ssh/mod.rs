@@ -20,6 +20,8 @@ use crate::base::role::Role;
 pub struct SshTuning {
     /// Whether somebody is there to confirm a host key or type a password.
     pub may_prompt: bool,
+    /// Whether to log in anew even if ssh has a shared connection.
+    pub shares_nothing: bool,
     /// The directory of the logins that kits have brought: see [`command::saved_login`].
     pub logins: Option<PathBuf>,
 }
