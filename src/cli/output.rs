@@ -9,6 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use serde::Serialize;
 
 use crate::base::monitor::{Event, Local, Monitor};
+use crate::base::password;
 use crate::cli::environment::Environment;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::global::{ColorWhen, GlobalArgs};
@@ -114,7 +115,7 @@ impl Output {
 
     /// Prints a warning, even with `--quiet`.
     pub fn warn(&self, text: &str) {
-        say(&format!("lifeboat: {}", self.error_style.yellow(text)));
+        say(&format!("lifeboat: {}", self.error_style.yellow(&password::hidden_in(text))));
     }
 
     /// Like `warn`, but escapes `text` and prefixes it with "warning: ".

@@ -93,7 +93,7 @@ pub fn of_path(path: &str) -> Option<String> {
         ));
     }
     // In the address of an SSH server, `~` does mean the home directory.
-    let remote = SshAddress::parse(path).and_then(Result::ok).map(|address| address.path);
+    let remote = SshAddress::parse(path).transpose().ok()?.map(|address| address.path);
     let name = placeholder(remote.as_deref().unwrap_or(path)).filter(|_| !path.starts_with("./"))?;
     Some(format!("`{name}` in {path} is taken as it stands, and not replaced; write out what it stands for"))
 }

@@ -240,7 +240,9 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         )));
     }
     // Anything remembered about this location is obsolete, because this repository is new.
-    Known::of(&paths.state, &client.location()).pin(&config.fingerprint())?;
+    if let Err(error) = Known::of(&paths.state, &client.location()).pin(&config.fingerprint()) {
+        context.output.warning(Failure::from(error).message());
+    }
     let repository = Repository::from_parts(client, config, keyring, choice.fingerprint.as_deref(), paths)?;
     let fingerprint = repository.config().fingerprint();
     if context.output.json {
