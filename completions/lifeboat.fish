@@ -125,7 +125,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-daily -
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-weekly -d 'Keep the newest of each of N weeks, which begin on Monday, or of each week within an interval' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-monthly -d 'Keep the newest of each of N months, or of each month within an interval' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-quarterly -d 'Keep the newest of each of N quarters, or of each quarter within an interval' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-yearly -d 'Keep the newest of each of N years, or of each year within an interval' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-yearly -d 'Keep the newest of each of N years, or of each year within an interval. For any period, `unlimited` keeps one of each for ever' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-tag -d 'Keep all with this tag, or with any of several tags' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l time-zone -d 'Use the days of this time zone, such as Europe/Berlin, instead of this machine\'s' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l max-forget -d 'Forget at most this share of a job\'s snapshots at once, the youngest first; 25% if not given' -r
@@ -2829,7 +2829,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-daily 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-weekly -d 'Keep the newest of each of N weeks, which begin on Monday, or of each week within an interval' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-monthly -d 'Keep the newest of each of N months, or of each month within an interval' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-quarterly -d 'Keep the newest of each of N quarters, or of each quarter within an interval' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-yearly -d 'Keep the newest of each of N years, or of each year within an interval' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-yearly -d 'Keep the newest of each of N years, or of each year within an interval. For any period, `unlimited` keeps one of each for ever' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-tag -d 'Keep all with this tag, or with any of several tags' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l time-zone -d 'Use the days of this time zone, such as Europe/Berlin, instead of this machine\'s' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l max-forget -d 'Forget at most this share of a job\'s snapshots at once, the youngest first; 25% if not given' -r

@@ -23,6 +23,7 @@ pub struct Hook {
     status: Arc<AtomicU16>,
     delay: Arc<Mutex<Duration>>,
     bodies: Arc<Mutex<Vec<(String, Value)>>>,
+    paths: Arc<Mutex<Vec<String>>>,
 }
 
 impl Hook {
@@ -33,17 +34,24 @@ impl Hook {
             status: Arc::new(AtomicU16::new(200)),
             delay: Arc::default(),
             bodies: Arc::default(),
+            paths: Arc::default(),
         };
+        let paths = Arc::clone(&hook.paths);
         let (status, delay, bodies) =
             (Arc::clone(&hook.status), Arc::clone(&hook.delay), Arc::clone(&hook.bodies));
         thread::spawn(move || {
             for stream in listener.incoming() {
                 let (status, bodies) = (status.load(Ordering::SeqCst), Arc::clone(&bodies));
                 let delay = *delay.lock().unwrap();
-                thread::spawn(move || answer(stream.unwrap(), status, delay, &bodies));
+                let paths = Arc::clone(&paths);
+                thread::spawn(move || answer(stream.unwrap(), status, delay, &bodies, &paths));
             }
         });
         hook
+    }
+
+    pub fn paths(&self) -> Vec<String> {
+        self.paths.lock().unwrap().clone()
     }
 
     pub fn url(&self) -> String {
@@ -64,13 +72,22 @@ impl Hook {
     }
 }
 
-fn answer(mut stream: TcpStream, status: u16, delay: Duration, bodies: &Mutex<Vec<(String, Value)>>) {
+fn answer(
+    mut stream: TcpStream,
+    status: u16,
+    delay: Duration,
+    bodies: &Mutex<Vec<(String, Value)>>,
+    paths: &Mutex<Vec<String>>,
+) {
     let mut reader = BufReader::new(stream.try_clone().unwrap());
     let (mut length, mut id, mut line) = (0, String::new(), String::new());
     while reader.read_line(&mut line).unwrap_or(0) > 0 && !line.trim().is_empty() {
         let lower = line.to_lowercase();
         if let Some(value) = lower.strip_prefix("content-length:") {
             length = value.trim().parse().unwrap();
+        }
+        if let Some(target) = line.strip_prefix("POST ") {
+            paths.lock().unwrap().extend(target.split([' ', '?']).next().map(String::from));
         }
         if let Some(value) = lower.strip_prefix("webhook-id:") {
             id = value.trim().to_owned();

@@ -57,7 +57,7 @@ fn a_dump_that_is_not_taken_over_and_an_import_that_failed_are_not_called_done()
     after_restic(
         "restic backup $PWD/data; echo rows | restic backup --stdin --stdin-filename app.sql
         ends 12 env RESTIC_PASSWORD=wrong lifeboat setup --from-restic old --yes; test ! -e $config
-        ends 3 $setup --from-restic old --schedule never; grep /app.sql said
+        for _ in 1 2; do ends 3 $setup --from-restic old --schedule never; grep /app.sql said; done
         rm -r .config .local old-lifeboat; mv old/data away
         ends 1 $setup --from-restic old data; lifeboat snapshots | grep files
         ends 1 $setup; mv away old/data; ends 0 $setup
@@ -73,6 +73,8 @@ fn a_login_that_only_the_agent_has_fails_until_cron_has_one_too() {
     let (key, config, repo) = (key.display(), config.display(), sshd.path("repo"));
     play(&format!(
         "sed -i /IdentityAgent/d {config}; eval $(ssh-agent); mv {key} key; ssh-add key
+        printf 'Host *\\nControlMaster auto\\nControlPersist 300\\nControlPath /run/shared\\n' >> {config}
+        ssh -F {config} nas true; test -S /run/shared
         setup='lifeboat setup data --repo sftp:nas:{}?ssh-config={config} --no-kit --yes'
         for _ in 1 2; do ends 1 $setup; grep 'ssh agent' said; done
         mv key {key}; ends 0 $setup; ends 0 $setup; grep 'nothing is missing' said",
@@ -158,4 +160,65 @@ fn an_ordinary_user_is_told_the_truth_about_closed_and_excluded_files() {
         $user import tar closed.tar --host old; $user restore latest@old:/own -t out --no-owner --verify
         test $(stat -c %a out/f) = 0; cmp own/f out/f",
     );
+}
+
+#[test]
+fn patterns_leave_out_what_restic_leaves_out() {
+    after_restic(
+        r#"for dir in t t/dumps t/dumps/deep t/m/keep/z t/m/other t/sub t/x/y; do
+            mkdir -p $dir; for name in a.gz b build '$BIN' a1 c1 '!1' '~'; do echo 1 > "$dir/$name"; done
+        done
+        export TOP=$PWD/t; set -f
+        for lines in '*.gz !$TOP/dumps' '$TOP/m/**/* !${TOP}/m/keep' 'b !sub/' '$$BIN build/ ./x//y ~' '[!a]1' \
+            '$TOP/* !$TOP/dumps/** deep' '*1 !m c1 sub/../b'; do
+            printf ' %s\r\n' '# note' $lines > excludes; rm -rf .config .local old-lifeboat ours theirs
+            restic backup $TOP --exclude-file excludes; restic restore latest:$TOP -t theirs
+            ends 0 $setup --from-restic old --exclude-file excludes --schedule never --keep-yearly -1
+            test $(grep -c lacks said) = 0; lifeboat restore latest:$TOP --job files -t ours; diff -r ours theirs
+        done
+        rm -rf .config .local old-lifeboat; echo '!$UNSET/a' > excludes
+        ends 2 $setup --from-restic old --exclude-file excludes; printf '%s\n' '$UNSET/*' sub > excludes
+        ends 0 $setup --from-restic old --exclude-file excludes; grep UNSET said; grep "$TOP/sub, which the newest" said"#,
+    );
+}
+
+#[test]
+fn paths_under_another_name_or_from_a_wildcard_or_added_later_are_not_dropped_in_silence() {
+    after_restic(
+        "mkdir -p apps/a apps/b new; touch apps/a/1 apps/b/2 new/3; setup=\"$setup --from-restic old --schedule never\"
+        restic backup $PWD/data --time '2020-01-01 00:00:00'; restic backup $PWD/apps/* --host renamed
+        ends 2 $setup; grep renamed said
+        restic backup $PWD/apps/* --host $(uname -n).example.org; ends 0 $setup; grep 'apps are a fixed list' said
+        restic backup $PWD/new; ends 3 $setup; grep 'new, which no job has' said",
+    );
+}
+
+#[test]
+fn a_check_stays_down_while_anything_fails_that_was_reported_to_it() {
+    let hook = Hook::start();
+    let machine = Sandbox::new();
+    make_sample(&machine.path("data"));
+    let last_ping = |line: &str, status: i32| {
+        let run = finish(machine.command(&Vec::from_iter(line.split(' '))));
+        assert_eq!(run.status, Some(status), "{run:?}");
+        hook.paths().pop().unwrap()
+    };
+    last_ping(
+        &format!(
+            "setup data --repo=repo --schedule=never --no-kit -y --tell-as=healthchecks --tell={}",
+            hook.url()
+        ),
+        0,
+    );
+    fs::rename(machine.path("data"), machine.path("away")).unwrap();
+    assert_eq!(last_ping("backup files", 1), "/in/fail");
+    assert_eq!(last_ping("drill", 0), "/in/fail");
+    fs::rename(machine.path("away"), machine.path("data")).unwrap();
+    assert_eq!(last_ping("backup files", 0), "/in");
+    fs::rename(machine.path("repo"), machine.path("away")).unwrap();
+    assert_eq!(last_ping("check", 10), "/in/fail");
+    fs::rename(machine.path("away"), machine.path("repo")).unwrap();
+    assert_eq!(last_ping("backup files", 0), "/in/fail");
+    last_ping("check", 0);
+    assert_eq!(last_ping("backup files", 0), "/in");
 }

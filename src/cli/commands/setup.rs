@@ -87,7 +87,8 @@ pub struct Args {
     /// Take over from restic: import its snapshots, and back up the paths that it has lately saved here
     ///
     /// The patterns of restic's --exclude are taken over. Its snapshots record no other options, so give exclude
-    /// files and the retention policy again. The new repository goes beside restic's, unless --repo names a place.
+    /// files and the retention policy again; patterns are then read as restic's.
+    /// The new repository goes beside restic's, unless --repo names a place.
     #[arg(long, value_name = "REPOSITORY", conflicts_with = "join")]
     pub from_restic: Option<String>,
 
@@ -148,7 +149,11 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let configured = || at(&path, context);
     let invitation = args.join.as_deref().map(Invitation::read).transpose()?;
     let is_unattended = args.join.is_some() && !terminal::stderr_is_terminal();
-    let args = &Args { yes: args.yes || is_unattended, ..args.clone() };
+    let excludes = match args.from_restic {
+        Some(_) => restic::patterns::options(&args.excludes, context)?,
+        None => args.excludes.clone(),
+    };
+    let args = &Args { yes: args.yes || is_unattended, excludes, ..args.clone() };
     let restic = Restic::open(args, &configured())?;
     let (answers, key) = if path.exists() {
         refuse_changes(args, &path, &configured())?;
@@ -182,12 +187,15 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         let passphrase = kit_passphrase(args, &steps)?;
         is_whole = work_through(&steps, passphrase.as_ref(), &configured)?;
         expect_unattended(args, &configured())?;
-        is_whole &= answers.as_ref().is_none_or(|answers| answers.absent.is_empty());
+        if let Some(restic) = &restic {
+            let is_named = args.whole_machine || !args.sources.is_empty() || args.from_restic.is_none();
+            is_whole &= restic.is_taken_over(is_named, &configured())?;
+        }
         let option = format!(" --config {}", escape::shell(&path.to_string_lossy()));
         let option = if context.global.config.is_some() { option.as_str() } else { "" };
         let how = if is_whole { "set up" } else { "set up, except for what is reported above" };
         context.output.note(&format!("\nThis machine is {how}. `lifeboat status{option}` shows its state."));
-        if restic.is_some() {
+        if restic.is_some() && is_whole {
             context.output.note("restic is unchanged: end its timer, and keep its repository until `lifeboat check --read-data` has \
                  passed.");
         }
@@ -279,11 +287,7 @@ fn is_agreed(
             escape::path(source)
         ));
     }
-    for path in answers.iter().flat_map(|answers| &answers.absent) {
-        context.output.warning(&format!("restic has saved {}, which is not on this machine and will not be backed up; if it is a dump, see \
-             lifeboat-databases(7)", escape::path(path)));
-    }
-    let has_rules = !args.excludes.exclude_file.is_empty() && !args.retention.policy().is_empty();
+    let has_rules = !args.excludes.exclude.is_empty() && !args.retention.policy().is_empty();
     if answers.is_some() && args.from_restic.is_some() && !has_rules {
         context.output.note("restic's snapshots do not record --exclude-file, --exclude-caches, --one-file-system or --keep-…: \
              setup takes the same options.");

@@ -27,18 +27,25 @@ keys! {
         keep_within: Option<Within>
             => #[arg(long, value_name = "INTERVAL", value_parser = Within::typed)],
         /// Keep the newest of each of N hours, or of each hour within an interval such as 2d.
-        keep_hourly: Option<Keep> => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse)],
+        keep_hourly: Option<Keep>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
         /// Keep the newest of each of N days, or of each day within an interval; days without a snapshot do
         /// not count.
-        keep_daily: Option<Keep> => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse)],
+        keep_daily: Option<Keep>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
         /// Keep the newest of each of N weeks, which begin on Monday, or of each week within an interval.
-        keep_weekly: Option<Keep> => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse)],
+        keep_weekly: Option<Keep>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
         /// Keep the newest of each of N months, or of each month within an interval.
-        keep_monthly: Option<Keep> => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse)],
+        keep_monthly: Option<Keep>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
         /// Keep the newest of each of N quarters, or of each quarter within an interval.
-        keep_quarterly: Option<Keep> => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse)],
-        /// Keep the newest of each of N years, or of each year within an interval.
-        keep_yearly: Option<Keep> => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse)],
+        keep_quarterly: Option<Keep>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
+        /// Keep the newest of each of N years, or of each year within an interval. For any period, `unlimited`
+        /// keeps one of each for ever.
+        keep_yearly: Option<Keep>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
         /// Keep all with this tag, or with any of several tags.
         keep_tags: Vec<String> = TAGS
             => #[arg(long = "keep-tag", value_name = "TAG", value_parser = parse_tag)],

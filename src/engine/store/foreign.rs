@@ -68,9 +68,9 @@ fn advice(scheme: &str, rest: &str) -> Option<String> {
                 .into()
         }
         "rclone" => format!("rclone remotes are not supported; run `rclone mount {place} DIR` and give DIR"),
-        "rest" => {
-            "restic's REST server is not supported; `lifeboat man ssh` has one that does the same".into()
-        }
+        "rest" => "restic's REST server is not supported; to import from it, give its directory, as in \
+             sftp:HOST:PATH; for new backups, `lifeboat man ssh` has a server that does the same"
+            .into(),
         "webdav" | "webdavs" | "dav" | "davs" | "ftp" | "ftps" | "smb" | "cifs" | "nfs" | "afp" => {
             format!("{scheme} is not supported; mount it, and give the directory it is mounted on")
         }

@@ -38,8 +38,7 @@ pub struct Answers {
     /// More lines for `[repository.main]`, from the file for joining.
     joined: String,
     pub sources: Vec<PathBuf>,
-    /// What restic has saved, and is not on this machine.
-    pub absent: Vec<PathBuf>,
+
     /// More lines for the job: what it leaves out and keeps.
     rules: String,
     recipients: Recipients,
@@ -62,6 +61,8 @@ impl Answers {
         let habits = restic.map(|restic| restic.habits(is_named, context)).transpose()?.unwrap_or_default();
         let (mut excludes, retention) =
             (rules::checked(&args.excludes, context)?, rules::retention_line(&args.retention)?);
+        // Repeating a pattern would undo the exceptions that follow it.
+        excludes.exclude.retain(|pattern| pattern.starts_with('!') || !habits.excludes.contains(pattern));
         excludes.exclude.splice(..0, habits.excludes);
         let sources = match args.sources.as_slice() {
             _ if args.whole_machine => None,
@@ -139,8 +140,8 @@ impl Answers {
         let joined = invitation.map(Invitation::settings).unwrap_or_default();
         let args = &Args { dump_databases: args.dump_databases || is_machine && args.yes, ..args.clone() };
         let databases = servers::offer(args, "files", &sources, context)?;
-        let (path, absent) = (path.to_owned(), habits.absent);
-        Ok(Self { path, url, key, rights, joined, sources, absent, rules, recipients, schedule, databases })
+        let path = path.to_owned();
+        Ok(Self { path, url, key, rights, joined, sources, rules, recipients, schedule, databases })
     }
 
     /// A source on the same file system as the repository, if there is one.
@@ -206,7 +207,7 @@ impl Answers {
                 let channel = format!("type = \"{kind}\"\nurl = {}\n", quoted(&file));
                 if *kind == "healthchecks" {
                     // Only backups send heartbeats, so that a successful check cannot mask a missing backup.
-                    text.push_str("notify = { to = [\"heartbeat\"] }\n");
+                    text.push_str("notify = { to = [\"heartbeat\"], events = [\"backup\"] }\n");
                     format!("{channel}every = false\n\n[channel.heartbeat]\n{channel}")
                 } else {
                     channel

@@ -1,5 +1,8 @@
 //! Takes over from restic: finds out from its snapshots what this machine backs up, and imports them.
 
+mod gaps;
+pub mod patterns;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -22,6 +25,8 @@ use crate::text::{escape, format};
 pub const UNFINISHED: &str = "unfinished-import";
 /// Paths that restic has not saved for this long, while it saved others, were given up. Monthly jobs still count.
 const GIVEN_UP_SECONDS: i64 = 35 * 86_400;
+/// The most paths that one warning names.
+const LISTED_MAX: usize = 10;
 const NAME_THEM: &str = "name what to back up, as in `lifeboat setup /etc /home --from-restic …`";
 
 pub struct Restic {
@@ -35,8 +40,6 @@ pub struct Restic {
 pub struct Habits {
     pub sources: Vec<PathBuf>,
     pub excludes: Vec<String>,
-    /// Paths that are not on this machine, such as the name of a dump from standard input.
-    pub absent: Vec<PathBuf>,
 }
 
 impl Restic {
@@ -95,22 +98,33 @@ impl Restic {
             Err(_) if named => Vec::new(),
             own => own?,
         };
-        let newest = own.last().map_or(0, |one| one.time.seconds);
-        let series: BTreeMap<&[String], &Original> =
-            own.into_iter().map(|one| (&one.paths[..], one)).collect();
-        let (recent, old): (Vec<&Original>, Vec<&Original>) =
-            series.into_values().partition(|one| newest - one.time.seconds < GIVEN_UP_SECONDS);
+        let here = own_host(context)?;
+        if let Some(other) = own.last().filter(|one| one.host != here) {
+            context.output.note(&format!("restic's host {} is taken to be this machine", other.host));
+        }
+        let (recent, old) = last_of_each(&own);
         let mut habits = Habits { excludes: common_excludes(&recent, context), ..Habits::default() };
         if named {
             return Ok(habits);
         }
-        (habits.sources, habits.absent) =
-            paths(&recent).into_iter().partition(|path| path.symlink_metadata().is_ok());
+        habits.sources = paths(&recent).into_iter().filter(|path| path.symlink_metadata().is_ok()).collect();
         let is_covered = |path: &PathBuf| habits.sources.iter().any(|source| path.starts_with(source));
         for path in paths(&old).iter().filter(|path| path.exists() && !is_covered(path)) {
             let path = escape::path(path);
             context.output.warning(&format!("{path} is left out: restic stopped saving it over a month ago"));
         }
+        for (host, snapshots) in self.successors(&own) {
+            let others = Vec::from_iter(
+                paths(&snapshots).into_iter().filter(|path| path.exists() && !is_covered(path)),
+            );
+            if !others.is_empty() {
+                context.output.warning(&format!(
+                    "{} is left out: restic saves it for {host}, which is taken to be another machine",
+                    listed(&others)
+                ));
+            }
+        }
+        warn_of_lists(&habits.sources, context);
         if habits.sources.is_empty() {
             return Err(Failure::usage("none of the paths in restic's recent snapshots is on this machine")
                 .hint(NAME_THEM));
@@ -122,25 +136,78 @@ impl Restic {
         Ok(habits)
     }
 
+    /// Warns of what restic saves and the jobs do not. Returns false if that is a whole source, and the user has not
+    /// `named` others.
+    pub fn is_taken_over(&self, named: bool, context: &Context) -> Result<bool, Failure> {
+        let (recent, _) = last_of_each(&self.own_snapshots(context).unwrap_or_default());
+        gaps::compare_files(&recent, context)?;
+        Ok(gaps::has_sources(&recent, context)? || named)
+    }
+
     /// Oldest first. Those of the only host count, whatever its name: restic may run with --host.
     fn own_snapshots(&self, context: &Context) -> Result<Vec<&Original>, Failure> {
-        let (own, all) = (own_host(context)?, &self.listing.snapshots);
+        let (here, all) = (own_host(context)?, &self.listing.snapshots);
         let hosts = Vec::from_iter(BTreeSet::from_iter(all.iter().map(|one| one.host.as_str())));
-        let host = match hosts[..] {
-            _ if hosts.contains(&own.as_str()) => own.as_str(),
-            [only] => {
-                context.output.note(&format!(
-                    "restic's snapshots are all of {only}, which is taken to be this machine"
-                ));
-                only
-            }
-            _ => {
-                return Err(
-                    Failure::usage(format!("restic has no snapshots of this machine, {own}")).hint(NAME_THEM)
-                );
-            }
+        let extends = |long: &str, short: &str| {
+            format!("{long}.").to_lowercase().starts_with(&format!("{short}.").to_lowercase())
         };
-        Ok(all.iter().filter(|one| one.host == host).collect())
+        let own = Vec::from_iter(
+            all.iter()
+                .filter(|one| hosts.len() == 1 || extends(&one.host, &here) || extends(&here, &one.host)),
+        );
+        // Old snapshots under this name say little: the machine may have another one in restic by now.
+        if own
+            .last()
+            .zip(all.last())
+            .is_some_and(|(own, any)| any.time.seconds - own.time.seconds < GIVEN_UP_SECONDS)
+        {
+            return Ok(own);
+        }
+        let others =
+            if hosts.is_empty() { String::new() } else { format!("; its hosts are {}", listed(&hosts)) };
+        Err(Failure::usage(format!("restic has no recent snapshots of this machine, {here}{others}"))
+            .hint(NAME_THEM))
+    }
+
+    /// The hosts that began after the last of `own`, as this machine would under a new name.
+    fn successors(&self, own: &[&Original]) -> BTreeMap<&str, Vec<&Original>> {
+        let mut hosts = BTreeMap::<&str, Vec<&Original>>::new();
+        self.listing.snapshots.iter().for_each(|one| hosts.entry(&one.host).or_default().push(one));
+        hosts.retain(|_, snapshots| own.last().is_some_and(|last| snapshots[0].time > last.time));
+        hosts
+    }
+}
+
+/// The last snapshot of each set of paths: the recent ones, and those that were given up.
+fn last_of_each<'a>(own: &[&'a Original]) -> (Vec<&'a Original>, Vec<&'a Original>) {
+    let newest = own.last().map_or(0, |one| one.time.seconds);
+    // Jobs with the same paths may differ in what they leave out.
+    let series = BTreeMap::from_iter(own.iter().map(|one| ((&one.paths, &one.excludes), *one)));
+    series.into_values().partition(|one| newest - one.time.seconds < GIVEN_UP_SECONDS)
+}
+
+/// restic records what a wildcard or a list stood for on that day.
+fn warn_of_lists(sources: &[PathBuf], context: &Context) {
+    let mut parents = BTreeSet::new();
+    let shared = sources.iter().filter_map(|path| {
+        let parent = path.parent().filter(|parent| parent.parent().is_some())?;
+        // `/srv/*/data` gives paths with one name.
+        let has_namesake = !parents.insert(Path::new(path.file_name()?));
+        (!parents.insert(parent) || has_namesake || path.is_file()).then_some(parent)
+    });
+    let shared = Vec::from_iter(BTreeSet::from_iter(shared));
+    if !shared.is_empty() {
+        context.output.warning(&format!("the sources in {} are a fixed list, and nothing new beside them will be backed up; if restic got \
+             them from a wildcard or --files-from, make the directory above them the source", listed(&shared)));
+    }
+}
+
+fn listed(names: &[impl AsRef<Path>]) -> String {
+    let shown =
+        Vec::from_iter(names.iter().take(LISTED_MAX).map(|name| escape::path(name.as_ref()))).join(", ");
+    match names.len().saturating_sub(LISTED_MAX) {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
     }
 }
 
@@ -156,9 +223,7 @@ fn common_excludes(snapshots: &[&Original], context: &Context) -> Vec<String> {
         for pattern in &one.excludes {
             let is_exception = pattern.starts_with('!');
             let is_common = snapshots.iter().all(|other| other.excludes.contains(pattern));
-            // Lifeboat would expand these, which restic took as they stand.
-            let means_the_same = check_pattern(pattern).is_ok() && !pattern.starts_with(['~', '$']);
-            if !means_the_same || !is_common && !is_exception {
+            if check_pattern(pattern).is_err() || !is_common && !is_exception {
                 dropped.insert(pattern);
             } else if at == 0 || is_exception && one.excludes != snapshots[0].excludes {
                 kept.push(pattern.clone());
@@ -171,5 +236,5 @@ fn common_excludes(snapshots: &[&Original], context: &Context) -> Vec<String> {
              --exclude adds it"
         ));
     }
-    kept
+    patterns::translate(&kept)
 }

@@ -14,6 +14,7 @@ use crate::filter::{check_pattern, read_exclude_file};
 use crate::maintain::retention::interval::Keep;
 use crate::sys::file::absolute;
 
+const ITEMS_IN_A_LINE: usize = 6;
 const USUAL_RETENTION: &str = "retention = { keep_daily = 14, keep_weekly = 8, keep_monthly = 12 }\n";
 
 /// `given`, with absolute paths, once its patterns and files are known to be usable.
@@ -103,6 +104,10 @@ fn assignments<const N: usize>(keys: [(&'static str, Value); N]) -> impl Iterato
     keys.into_iter().filter_map(|(key, value)| match value {
         Value::Null | Value::Bool(false) => None,
         Value::Array(items) if items.is_empty() => None,
+        Value::Array(items) if items.len() > ITEMS_IN_A_LINE => Some(format!(
+            "{key} = [\n    {},\n]",
+            Vec::from_iter(items.iter().map(Value::to_string)).join(",\n    ")
+        )),
         Value::Array(items) => {
             Some(format!("{key} = [{}]", Vec::from_iter(items.iter().map(Value::to_string)).join(", ")))
         }

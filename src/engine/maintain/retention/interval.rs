@@ -27,10 +27,11 @@ pub struct Interval {
 }
 
 impl Keep {
-    /// A number of periods, or an interval such as `30d`.
+    /// A number of periods, an interval such as `30d`, or `unlimited`, which restic also writes as -1.
     pub fn parse(text: &str) -> Result<Self, String> {
         match text.parse() {
             Ok(count) => Ok(Keep::Count(count)),
+            Err(_) if ["unlimited", "-1"].contains(&text) => Ok(Keep::Count(1_000_000)),
             Err(_) => Interval::parse(text).map(Keep::Within),
         }
     }
