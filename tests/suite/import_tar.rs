@@ -181,3 +181,29 @@ fn libarchives_attributes_and_a_long_window_are_read() {
     rustix::fs::getxattr(world.path("out/s/f"), "user.a", &mut value).unwrap();
     assert_eq!(&value, b"b");
 }
+
+#[test]
+fn an_incremental_archive_is_incomplete_unless_the_full_one_precedes_it() {
+    if !has_gnu_tar() {
+        return;
+    }
+    for format in ["gnu", "pax"] {
+        let world = World::new();
+        shell(
+            &world,
+            &format!(
+                "mkdir e; echo 1 > e/a; sleep 0.1; tar -H {format} -g seen -cf full e
+                echo 2 > e/b; tar -H {format} -g seen -cf later e; cat full later > both"
+            ),
+        );
+        for (name, status, files) in [("full", 0, 1), ("later", 3, 1), ("both", 0, 2)] {
+            assert_eq!(world.run(&["import", "tar", name, "--host", name]).status, Some(status));
+            let target = format!("of-{name}");
+            assert_eq!(
+                world.run(&["restore", &format!("latest@{name}"), "-t", &target]).status,
+                Some(status)
+            );
+            assert_eq!(fs::read_dir(world.path(&target).join("e")).unwrap().count(), files);
+        }
+    }
+}

@@ -9,7 +9,7 @@ pub mod members;
 mod tree;
 mod unpack;
 
-use std::io::{self, Read};
+use std::io::{self, BufRead as _, BufReader, Read};
 
 use crate::base::ids::ChunkKind;
 use crate::base::limits;
@@ -128,6 +128,8 @@ impl<R: Read> Run<'_, '_, R> {
                 Ok(Meaning::Entry(mut entry)) => {
                     if entry.kind == EntryKind::File {
                         self.contents(&member, &mut entry)?;
+                    } else if self.lacks_listed(&member, &path)? {
+                        entry.fault = Some("the archive is incremental, and lacks this directory's unchanged or excluded files".into());
                     }
                     self.newest = self.newest.max(Some(entry.mtime).filter(|time| *time <= now));
                     self.tree.insert(&path, *entry)
@@ -141,6 +143,28 @@ impl<R: Read> Run<'_, '_, R> {
             }
         }
         Ok(())
+    }
+
+    /// Whether `member` is a directory of an incremental archive, and lists a file that no earlier member has.
+    fn lacks_listed(&mut self, member: &Member, path: &[u8]) -> io::Result<bool> {
+        let list: &mut dyn Read = match member.records.get("GNU.dumpdir") {
+            Some(list) => &mut { list },
+            None if member.header.kind() == b'D' => &mut self.members,
+            None => return Ok(false),
+        };
+        // Each name ends with a NUL, and begins with `N` if its file is not in the archive.
+        let mut list = BufReader::new(list);
+        loop {
+            let mut item = Vec::new();
+            list.by_ref().take(limits::NAME_MAX_BYTES as u64 + 2).read_until(0, &mut item)?;
+            match &item[..] {
+                [] => return Ok(false),
+                [b'N', name @ .., 0] if self.tree.find(&[path, b"/", name].concat()).is_none() => {
+                    return Ok(true);
+                }
+                _ => {}
+            }
+        }
     }
 
     fn check(&self) -> io::Result<()> {

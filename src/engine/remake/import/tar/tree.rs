@@ -91,11 +91,14 @@ impl Tree {
         Ok(())
     }
 
+    /// The node of the member with this path.
+    pub fn find(&self, path: &[u8]) -> Option<usize> {
+        names(path).into_iter().try_fold(self.top, |at, name| self.nodes[at].children.get(name).copied())
+    }
+
     /// Gives the member `target` the further name `path`.
     pub fn link(&mut self, path: &[u8], target: &[u8]) -> Result<(), &'static str> {
-        let found = names(target)
-            .into_iter()
-            .try_fold(self.top, |at, name| self.nodes[at].children.get(name).copied());
+        let found = self.find(target);
         let entry =
             found.and_then(|at| self.nodes[at].entry.as_mut()).filter(|entry| entry.kind != EntryKind::Dir);
         let entry = entry.ok_or("it is a hard link to something that the archive does not have")?;
