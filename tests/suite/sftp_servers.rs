@@ -67,6 +67,8 @@ fn expect_working(sshd: &Sshd, port: u16) {
     machine.must(&url, &["forget", "--keep-last", "1", "--prune"]);
     machine.must(&url, &["check", "--read-data"]);
     machine.expect_restored(&url, &machine.path("source"));
+    let kit = machine.run(&url, &["kit", "create", "--key-inside", "-o", "kit.tar"]);
+    assert!(kit.status == Some(0) && !kit.stderr.contains("a key that logs in"), "{kit:?}");
 }
 
 #[test]

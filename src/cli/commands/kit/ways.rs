@@ -194,7 +194,11 @@ fn renamed(lines: &str, names: &str) -> Vec<String> {
 fn accepted_keys(address: &SshAddress, tuning: &SshTuning) -> Keys {
     let alone = ["-v", "-o", "ControlPath=none", "-o", "IdentityAgent=none"].map(OsString::from);
     let login = run(PROGRAM, alone.into_iter().chain(command::arguments(address, tuning, false)));
-    let login = login.filter(|login| matches!(login.ending, Ending::Exited(status) if status != 255));
+    // Some servers send no exit status, so that ssh ends with 255 after a good login too.
+    let login = login.filter(|login| {
+        matches!(login.ending, Ending::Exited(status) if status != 255)
+            || login.stderr_tail.contains("Sending subsystem: sftp")
+    });
     // ssh logs "Server accepts key: FILE TYPE SHA256:HASH".
     let key = |said: &str| {
         let (file, hash) = said.split_once(" SHA256:")?;
