@@ -282,10 +282,8 @@ fn a_server_that_cannot_be_reached_and_a_metered_network_put_a_run_off_until_it_
         finish(command)
     };
     let away = run();
-    assert_eq!(
-        (away.status, away.stderr.as_str()),
-        (Some(14), "not now: the repository cannot be reached\n")
-    );
+    assert_eq!((away.status, away.stderr.lines().count()), (Some(14), 1), "{away:?}");
+    assert!(away.stderr.starts_with("not now: the repository cannot be reached ("), "{away:?}");
     script(&world.path("bin/busctl"), "echo u 1");
     let metered = run();
     assert_eq!((metered.status, metered.stderr.as_str()), (Some(14), "not now: the network is metered\n"));

@@ -37,6 +37,7 @@ use crate::store::directory_of;
 use crate::store::error::StoreError;
 use crate::sys::clock::SystemClock;
 use crate::sys::error::SysError;
+use crate::text::escape;
 use crate::text::table::{Shrink, Table};
 
 const INACTIVE: &str =
@@ -321,7 +322,7 @@ fn run_task(name: &str, context: &Context) -> CommandResult {
     if name != WATCH
         && let Some(why) = reason_to_wait(choice, context)
     {
-        return postpone(&task, why, context);
+        return postpone(&task, &why, context);
     }
     let program = std::env::current_exe().map_err(|error| SysError::new("find", *b"lifeboat", error))?;
     let mut command = process::Command::new(&program);
@@ -353,27 +354,36 @@ fn postpone(task: &Task, why: &str, context: &Context) -> CommandResult {
     Ok(Outcome::Told(ErrorKind::NotNow))
 }
 
-fn reason_to_wait(mut choice: RepositoryChoice, context: &Context) -> Option<&'static str> {
+fn reason_to_wait(mut choice: RepositoryChoice, context: &Context) -> Option<String> {
     if is_on_battery(Path::new(POWER)) {
-        return Some("this machine is on battery");
+        return Some("this machine is on battery".into());
     }
     let remote: Vec<String> =
         choice.urls().filter(|url| directory_of(url).is_none()).map(str::to_owned).collect();
     let has_disk = choice.urls().filter_map(directory_of).any(|dir| !disks::is_away(context, &dir));
     if remote.is_empty() {
-        return (!has_disk).then_some("the repository's disk is not mounted");
+        return (!has_disk).then(|| "the repository's disk is not mounted".into());
     }
     if is_metered() {
-        return Some("the network is metered");
+        return Some("the network is metered".into());
     }
     choice.tuning.attempts = 1;
     choice.tuning.first_answer_limit = Duration::from_secs(10);
     choice.tuning.notice = None;
-    let is_away = |url: &String| {
+    let why_away = |url: &String| {
         let client = connect(&choice.stores().only(url), Expect::Anything, None, &Interrupt::default());
         let asked = client.and_then(|client| Ok(client.stat(&config_key())?));
         // Any response proves that the server is reachable; the command itself handles other errors.
-        matches!(asked, Err(ConnectError::Store(StoreError::Io { .. })))
+        match asked {
+            Err(ConnectError::Store(StoreError::Io { source, .. })) => {
+                Some(source.to_string().replace('\n', "; "))
+            }
+            _ => None,
+        }
     };
-    (!has_disk && remote.iter().all(is_away)).then_some("the repository cannot be reached")
+    if has_disk {
+        return None;
+    }
+    let reasons: Vec<String> = remote.iter().map(why_away).collect::<Option<_>>()?;
+    Some(format!("the repository cannot be reached ({})", escape::text(&reasons.join("; "))))
 }

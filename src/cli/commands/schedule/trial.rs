@@ -2,6 +2,8 @@
 //!
 //! systemd starts the installed service itself. cron cannot be asked to, so its environment is made here.
 
+use std::path::Path;
+
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::schedule::PlaceArgs;
 use crate::cli::commands::schedule::place::Place;
@@ -53,6 +55,13 @@ fn run_each(context: &Context) -> Result<Trial, Failure> {
         } else {
             return Err(Failure::new(ErrorKind::Failed, format!("{what} fails:\n{said}")).hint(advice()));
         }
+    }
+    let lingers = environment::named("USER")
+        .is_some_and(|user| Path::new("/var/lib/systemd/linger").join(user).exists());
+    if place.scheduler == Scheduler::Systemd && !context.environment.is_root && !lingers {
+        context
+            .output
+            .warning("no backup runs while you are logged out, until you run `loginctl enable-linger`");
     }
     Ok(worst)
 }
