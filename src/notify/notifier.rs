@@ -113,8 +113,8 @@ impl<'a> Notifier<'a> {
             && recipients.into_iter().all(Delivery::is_lost)
     }
 
-    /// The title of an unacknowledged problem, other than that of `event`, that was sent to the same check of
-    /// Healthchecks as `channel`. A check has one state, so a success of something else must not clear it.
+    /// The title of an open problem that was sent to the same check of Healthchecks as `channel`. A check has one
+    /// state, which neither a success of something else must clear, nor an earlier one that is delivered late.
     pub(super) fn lasting(&self, event: &Event, channel: &Channel) -> Option<String> {
         let ChannelKind::Healthchecks { url } = &channel.kind else { return None };
         let is_same = |name: &String| {
@@ -122,9 +122,13 @@ impl<'a> Notifier<'a> {
             matches!(kind, Some(ChannelKind::Healthchecks { url: other }) if other == url)
         };
         let holds = |one: &Entry| {
+            let counts = if one.event.key == event.key {
+                one.event.time > event.time
+            } else {
+                one.acknowledged.is_empty()
+            };
             one.is_open()
-                && one.acknowledged.is_empty()
-                && one.event.key != event.key
+                && counts
                 && ping::holds_down(&one.event)
                 && one.deliveries.iter().flat_map(|delivery| &delivery.route).any(|hop| is_same(&hop.channel))
         };
