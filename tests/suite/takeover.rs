@@ -221,4 +221,31 @@ fn a_check_stays_down_while_anything_fails_that_was_reported_to_it() {
     assert_eq!(last_ping("backup files", 0), "/in/fail");
     last_ping("check", 0);
     assert_eq!(last_ping("backup files", 0), "/in");
+    // A success that is delivered after a later failure.
+    hook.say(503);
+    last_ping("backup files", 0);
+    hook.say(200);
+    fs::remove_dir_all(machine.path("data")).unwrap();
+    last_ping("backup files", 1);
+    let before = hook.paths().len();
+    for file in fs::read_dir(machine.path(".local/state/lifeboat/notify/outbox"))
+        .unwrap()
+        .map(|one| one.unwrap().path())
+    {
+        let Ok(mut entry) = serde_json::from_slice::<serde_json::Value>(&fs::read(&file).unwrap()) else {
+            continue;
+        };
+        entry["deliveries"].as_array_mut().unwrap().iter_mut().for_each(|one| one["due"] = 0.into());
+        fs::write(file, entry.to_string()).unwrap();
+    }
+    assert_eq!(last_ping("notify flush", 0), "/in/fail");
+    assert!(hook.paths().len() > before);
+}
+
+#[test]
+fn a_disk_that_is_not_mounted_is_not_called_taken_over() {
+    after_restic(
+        "mkdir usb; touch usb/marker; mount -t tmpfs none usb; touch usb/a usb/b; restic backup $PWD/data $PWD/usb
+        umount usb; ends 3 $setup --from-restic old --schedule never; grep 'usb is there now' said",
+);
 }

@@ -292,6 +292,8 @@ pub fn refuse_changes(args: &Args, path: &Path, context: &Context) -> Result<(),
         ("--schedule", args.schedule.as_ref().is_none_or(runs)),
     ];
     let Some((option, _)) = options.iter().find(|(_, is_same)| !is_same) else { return Ok(()) };
+    let hook = path.with_file_name(HOOK_FILE);
+    let path = if *option == "--tell" && hook.exists() { &hook } else { path };
     Err(Failure::usage(format!("{} already exists, and is not changed", escape::path(path)))
         .hint(format!("{option} differs from that file: edit the file, or leave out {option}")))
 }

@@ -140,8 +140,8 @@ impl Restic {
     /// `named` others.
     pub fn is_taken_over(&self, named: bool, context: &Context) -> Result<bool, Failure> {
         let (recent, _) = last_of_each(&self.own_snapshots(context).unwrap_or_default());
-        gaps::compare_files(&recent, context)?;
-        Ok(gaps::has_sources(&recent, context)? || named)
+        let has_files = gaps::has_files(&recent, context)?;
+        Ok((gaps::has_sources(&recent, context)? || named) && has_files)
     }
 
     /// Oldest first. Those of the only host count, whatever its name: restic may run with --host.
@@ -188,9 +188,11 @@ fn last_of_each<'a>(own: &[&'a Original]) -> (Vec<&'a Original>, Vec<&'a Origina
 
 /// restic records what a wildcard or a list stood for on that day.
 fn warn_of_lists(sources: &[PathBuf], context: &Context) {
-    let mut parents = BTreeSet::new();
+    let (all, mut parents) = (BTreeSet::from_iter(sources.iter().map(PathBuf::as_path)), BTreeSet::new());
     let shared = sources.iter().filter_map(|path| {
-        let parent = path.parent().filter(|parent| parent.parent().is_some())?;
+        let parent = path.parent().filter(|parent| {
+            parent.parent().is_some() && !parent.ancestors().any(|above| all.contains(above))
+        })?;
         // `/srv/*/data` gives paths with one name.
         let has_namesake = !parents.insert(Path::new(path.file_name()?));
         (!parents.insert(parent) || has_namesake || path.is_file()).then_some(parent)
