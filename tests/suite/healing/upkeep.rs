@@ -77,7 +77,8 @@ fn an_older_release_backs_up_restores_and_prunes_and_nothing_comes_back() {
     older(&site, "check --read-data");
     site.ok(&format!("restore latest@new2:{} --target back", site.sandbox.path("more").display()));
     assert!(objects_below(&site.sandbox.path("back")) == files);
-    assert!(!expect_every_byte(&site).contains("warning"));
+    let said = expect_every_byte(&site);
+    assert!(!said.replace("warning: not run as root", "").contains("warning"), "{said}");
 }
 
 #[test]
