@@ -30,7 +30,7 @@ keys! {
         /// How long a finished segment of a database's log may wait to be archived (default: "15m").
         log_lag: Option<Duration>
             => #[serde(serialize_with = "seconds", rename(serialize = "log_lag_seconds"))],
-        /// How long protected objects must stay locked at least.
+        /// How long locked objects must stay so at least.
         lock_cover: Option<Duration>
             => #[serde(serialize_with = "seconds", rename(serialize = "lock_cover_seconds"))],
     }

@@ -74,7 +74,7 @@ const JOB: &[Metric<JobHealth>] = &[
     ("verification_objective_seconds", "The maximum time allowed between reads of a pack.", |job| {
         job.objectives.verified_within.map(|limit| limit.as_secs_f64())
     }),
-    ("lock_objective_seconds", "How long everything protected is to stay locked.", |job| {
+    ("lock_objective_seconds", "How long locks are to last at least.", |job| {
         job.objectives.lock_cover.map(|limit| limit.as_secs_f64())
     }),
 ];
@@ -99,7 +99,7 @@ const REPOSITORY: &[Metric<RepositoryHealth>] = &[
     ("repository_mended_objects", "Objects that need mending, or have within 30 days.", |one| {
         Some(one.mended_objects as f64)
     }),
-    ("lock_earliest_expiry_timestamp_seconds", "When the first lock of a protected object ends.", |one| {
+    ("lock_earliest_expiry_timestamp_seconds", "When the first lock of a needed object ends.", |one| {
         one.lock_expiry.map(|expiry| expiry as f64)
     }),
 ];
