@@ -28,6 +28,7 @@ PASSPHRASE = "open sesame"
 OVMF = "/usr/share/OVMF/OVMF_{}_4M.fd"
 MIB = 1 << 20
 LIMIT_SECONDS = 3600
+STUCK = ("(initramfs)", "Kernel panic", "emergency mode", "KVM internal error")
 
 # Every system has this unit. It does nothing unless the disk WORK is there, which brings the task and takes its results.
 UNIT = """[Unit]
@@ -115,7 +116,9 @@ class Site:
         (disk / "task").write_text(task)
         (disk / "status").unlink(missing_ok=True)
         run("mkfs.ext4", "-qF", "-O", "^has_journal", "-L", "WORK", "-d", disk, image, "1500M")
-        words = f"qemu-system-x86_64 -machine q35 -accel kvm -accel tcg -m 1536 -smp {self.processors} -nodefaults -nic none"
+        # Without the processor's help, KVM may start, but runs no ordinary kernel.
+        kvm = "-accel kvm" if {"vmx", "svm"} & set(Path("/proc/cpuinfo").read_text().split()) else ""
+        words = f"qemu-system-x86_64 -machine q35 {kvm} -accel tcg -m 1536 -smp {self.processors} -nodefaults -nic none"
         words += " -display none -no-reboot -serial stdio -device virtio-rng-pci"
         for number, one in enumerate([*disks, image]):
             words += f" -drive if=none,id=d{number},format=raw,cache=unsafe,file={one}"
@@ -150,7 +153,7 @@ class Site:
                     typed += 1
                     qemu.stdin.write(f"{PASSPHRASE}\n".encode())
                     qemu.stdin.flush()
-                if time.monotonic() > end or any(sign in text for sign in ("(initramfs)", "Kernel panic", "emergency mode")):
+                if time.monotonic() > end or any(sign in text for sign in STUCK):
                     qemu.kill()
 
     def reset_firmware(self) -> None:

@@ -137,8 +137,14 @@ fn has_kvm(place: &Path) -> bool {
     let trial =
         invocation(line.split(' ').map(str::to_owned).collect(), place).within(Duration::from_secs(10));
     Path::new("/dev/kvm").exists()
+        && std::fs::read_to_string("/proc/cpuinfo").is_ok_and(|text| can_virtualize(&text))
         && atomic_write(&place.join("sector"), &sector).is_ok()
         && trial.run(Input::Nothing, None).is_ok_and(|finished| finished.ending == Ending::Exited(33))
+}
+
+/// Without the processor's help, KVM (as PVM) may run a boot sector, but no ordinary kernel.
+fn can_virtualize(cpuinfo: &str) -> bool {
+    cpuinfo.split_whitespace().any(|flag| ["vmx", "svm"].contains(&flag))
 }
 
 /// A running machine. Dropping it switches it off.
