@@ -140,7 +140,10 @@ fn every_damage_of_packs_is_found_by_reading_and_named_with_what_it_costs() {
             assert_eq!(report.failure(), Some(ErrorKind::Damage), "{what}");
             assert!(names(&report, &packs[0]), "{what}");
             if harm_kind != Harm::FlipEnd {
-                let about = report.findings.iter().filter(|f| f.object == packs[0].as_str());
+                // The other swapped pack may hold the trees above those of the first, and so bear the whole cost.
+                let harmed = &packs[..if harm_kind == Harm::Swapped { 2 } else { 1 }];
+                let about =
+                    report.findings.iter().filter(|f| harmed.iter().any(|one| f.object == one.as_str()));
                 let snapshots: u64 = about.clone().map(|f| f.consequence.snapshot_count).sum();
                 let paths: u64 = about.map(|f| f.consequence.path_count).sum();
                 assert!(snapshots > 0 && paths > 0, "{what}");
