@@ -8,6 +8,7 @@ pub mod error_kind;
 pub mod hex;
 pub mod ids;
 pub mod limits;
+pub mod lru;
 pub mod moment;
 pub mod monitor;
 pub mod order;

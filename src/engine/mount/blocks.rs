@@ -11,13 +11,13 @@ use bytes::Bytes;
 use crate::base::budget::Budget;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
+use crate::base::lru::Lru;
 use crate::index::rows::Location;
 use crate::mount::blocks::ahead::Marker;
-use crate::mount::lock;
-use crate::mount::lru::Lru;
-use crate::mount::source::{Source, Unread};
+use crate::repo::following::{Source, Unread};
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::store::error::StoreError;
+use crate::sys::parallel::lock;
 
 const LOCAL_CACHE_BYTES: u64 = 64 << 20;
 const DISTANT_CACHE_BYTES: u64 = 192 << 20;

@@ -8,18 +8,18 @@ use bytes::Bytes;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::ChunkKind;
+use crate::base::lru::Lru;
 use crate::base::recycle;
 use crate::mount::blocks::ahead::{Ahead, Cursor};
 use crate::mount::blocks::{Blocks, Span, fetch};
 use crate::mount::inodes::Key;
-use crate::mount::lock;
-use crate::mount::lru::Lru;
-use crate::mount::source::{Source, Unread};
 use crate::mount::trees::{Dir, Trees};
+use crate::repo::following::{Source, Unread};
 use crate::repo::read::IndexedRepository;
 use crate::repo::read::extents::{Extents, MISFIT};
 use crate::repo::tree::Entry;
 use crate::sys::parallel;
+use crate::sys::parallel::lock;
 
 const CACHE_BYTES: u64 = 32 << 20;
 /// Shorter files are read with one request, so their extents are not kept.

@@ -5,12 +5,12 @@ use std::sync::Mutex;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
-use crate::mount::lock;
-use crate::mount::source::Unread;
+use crate::repo::following::Unread;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::SnapshotError;
 use crate::repo::tree::lookup::show;
 use crate::repo::validity::visible;
+use crate::sys::parallel::lock;
 
 /// How many findings are named.
 const NAMED_MAX: usize = 1000;

@@ -8,11 +8,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::mount::errand::Errand;
-use crate::mount::source::Source;
 use crate::mount::trees::Top;
+use crate::repo::following::Source;
 use crate::repo::tree::links::{FileIdentity, identity};
 use crate::repo::tree::{ChunkList, Entry, EntryKind, decode_entry, entry_lines};
+use crate::sys::errand::Errand;
 
 /// How long the first listing waits for the count.
 const PATIENCE: Duration = Duration::from_millis(500);

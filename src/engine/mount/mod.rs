@@ -6,29 +6,26 @@
 //! hard links (`links`). Every cache has a limit, and whatever is dropped from one is read again.
 //!
 //! No byte reaches a reader before its chunk is verified. A read that fails is an error of that read alone:
-//! failures are not cached, so the mount outlives an outage, and `source` follows a `prune`.
+//! failures are not cached, so the mount outlives an outage, and `repo::following` follows a `prune`.
 
 mod blocks;
-mod errand;
 mod files;
 mod findings;
 mod fuse;
 mod inodes;
 mod links;
-mod lru;
 mod shelves;
-mod source;
 mod trees;
 mod view;
 
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Interrupt;
 use crate::mount::fuse::Connection;
-use crate::mount::source::Source;
 use crate::mount::view::View;
+use crate::repo::following::Source;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::name::Filter;
@@ -91,9 +88,4 @@ impl Mounted {
         self.connection.serve(interrupt)?;
         Ok(self.view.ended())
     }
-}
-
-/// Everything behind a lock here is a cache or a table whose entries are complete when they are inserted.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

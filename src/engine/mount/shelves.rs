@@ -7,20 +7,18 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::base::error_kind::{ErrorKind, chain};
+use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::time::{Clock as _, Timestamp};
-use crate::mount::errand::Errand;
-use crate::mount::lock;
-use crate::mount::source::{Source, Unread};
+use crate::repo::following::{SnapshotWatch, Source, Unread};
 use crate::repo::open::Repository;
+use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::name::{Filter, SnapshotName};
 use crate::repo::snapshot::choose::{SnapshotList, host_of};
-use crate::repo::snapshot::{Snapshot, SnapshotError};
 use crate::repo::tree::ChunkList;
-use crate::store::key::Key;
-use crate::store::kind::ObjectKind;
 use crate::sys::clock::SystemClock;
+use crate::sys::errand::Errand;
+use crate::sys::parallel::lock;
 use crate::text::format;
 
 pub const LATEST: &str = "latest";
@@ -54,20 +52,18 @@ pub struct Shelves {
 }
 
 struct Listing {
-    source: Arc<Source>,
-    /// The repository, with a cache of the snapshots' records.
+    watch: SnapshotWatch,
     repository: Repository,
     filter: Filter,
-    /// The objects that `shelves` were made from.
-    objects: Mutex<Option<Vec<Key>>>,
+
     shelves: Mutex<HashMap<String, Arc<Shelf>>>,
 }
 
 impl Shelves {
     pub fn open(source: Arc<Source>, filter: Filter) -> Result<Self, Unread> {
-        let repository = source.repository().remembering();
+        let repository = source.repository().clone();
         let listing =
-            Listing { source, repository, filter, objects: Mutex::default(), shelves: Mutex::default() };
+            Listing { watch: SnapshotWatch::new(source), repository, filter, shelves: Mutex::default() };
         listing.read()?;
         Ok(Self { listing: Arc::new(listing), looking: Errand::default() })
     }
@@ -92,34 +88,14 @@ impl Shelves {
 
 impl Listing {
     fn read(&self) -> Result<(), Unread> {
-        let client = self.repository.client();
-        let unread = |error: SnapshotError| Unread::new(error.kind(), chain(&error));
-        let mut objects = Vec::new();
-        let (snapshots, decisions) = client.beside(
-            || client.list(ObjectKind::Snapshot.prefix()),
-            || client.list(ObjectKind::Decision.prefix()),
-        );
-        for listed in [snapshots, decisions] {
-            objects
-                .extend(listed.map_err(SnapshotError::Store).map_err(unread)?.into_iter().map(|one| one.key));
-        }
-        if lock(&self.objects).as_ref() == Some(&objects) {
-            return Ok(());
-        }
-        let newest = self.source.current().repository().with_newest_keys();
-        let newest = newest.map_err(|error| Unread::new(error.kind(), chain(&error)))?;
-        let keyring = newest.keyring();
-        // A snapshot's segments are stored before it, so the index has those of all that are listed here.
-        let (list, renewed) = client.beside(|| SnapshotList::read(client, keyring), || self.source.renew());
-        let mut list = list.map_err(unread)?;
-        renewed?;
-        if let Some(skipped) = list.damage(|host| self.filter.fits_host(host)) {
-            self.repository.listener().warn(&skipped.text);
-        }
-        list.snapshots.retain(|snapshot| self.filter.fits(snapshot));
-        *lock(&self.shelves) = arrange(&list.snapshots, &self.filter, SystemClock.now());
-        *lock(&self.objects) = Some(objects);
-        Ok(())
+        self.watch.look(|mut list| {
+            if let Some(skipped) = list.damage(|host| self.filter.fits_host(host)) {
+                self.repository.listener().warn(&skipped.text);
+            }
+            list.snapshots.retain(|snapshot| self.filter.fits(snapshot));
+            *lock(&self.shelves) = arrange(&list.snapshots, &self.filter, SystemClock.now());
+            Ok(())
+        })
     }
 }
 

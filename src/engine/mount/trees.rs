@@ -8,14 +8,14 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
+use crate::base::lru::Lru;
 use crate::base::time::Timestamp;
 use crate::mount::inodes::Key;
-use crate::mount::lock;
-use crate::mount::lru::Lru;
-use crate::mount::source::{Source, Unread};
+use crate::repo::following::{Source, Unread};
 use crate::repo::read::ReadError;
 use crate::repo::tree::links::FileIdentity;
 use crate::repo::tree::{ChunkList, Entry, EntryKind, TreeError, decode_entry, encode_entry, entry_lines};
+use crate::sys::parallel::lock;
 use crate::sys::process;
 
 const CACHE_BYTES: u64 = 64 << 20;

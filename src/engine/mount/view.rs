@@ -12,11 +12,12 @@ use crate::mount::findings::Findings;
 use crate::mount::inodes::{Inodes, Key};
 use crate::mount::links::{Links, SEVERAL};
 use crate::mount::shelves::{Item, LATEST, Shelves};
-use crate::mount::source::{Source, Unread};
 use crate::mount::trees::{Dir, Tree, Trees, made_up};
-use crate::mount::{Ended, Shown, lock};
+use crate::mount::{Ended, Shown};
+use crate::repo::following::{Source, Unread};
 use crate::repo::tree::links::identity;
 use crate::repo::tree::{Entry, EntryKind};
+use crate::sys::parallel::lock;
 
 /// Why a question has no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

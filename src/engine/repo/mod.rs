@@ -3,6 +3,7 @@
 pub mod census;
 pub mod config;
 pub mod early;
+pub mod following;
 pub mod hosts;
 pub mod init;
 pub mod keys;

@@ -16,6 +16,7 @@ pub mod command;
 pub mod dialogue;
 pub mod dir;
 pub mod disk;
+pub mod errand;
 pub mod error;
 pub mod exact_path;
 pub mod file;

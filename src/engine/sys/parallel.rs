@@ -79,3 +79,8 @@ pub fn map<T: Sync, R: Send>(workers: usize, items: &[T], act: impl Fn(&T) -> R 
     let Ok(answers) = try_map(workers, items, |item| Ok::<R, Infallible>(act(item)));
     answers
 }
+
+/// Locks what stays valid after a panic, such as a cache whose entries are complete when they are inserted.
+pub fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

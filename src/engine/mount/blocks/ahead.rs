@@ -16,10 +16,10 @@ use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 
 use crate::base::ids::{ChunkId, ChunkKind};
 use crate::mount::blocks::{Block, Blocks, Span, fetch};
-use crate::mount::lock;
 use crate::mount::trees::{Dir, Trees};
 use crate::repo::read::IndexedRepository;
 use crate::repo::tree::{Entry, EntryKind};
+use crate::sys::parallel::lock;
 use crate::sys::process;
 
 /// The window of a new stream. It grows by `GROWTH` times what is read, up to a third of the cache.

@@ -1,6 +1,6 @@
-//! The repository beneath a mount, whose index is loaded again when it is out of date.
+//! A repository for a reader that runs for long: its index and its snapshots are loaded again when they change.
 //!
-//! A mount holds no lock, so `prune` may move chunks and delete packs under it. Chunks get new places only
+//! A reader holds no lock, so `prune` may move chunks and delete packs under it. Chunks get new places only
 //! through new segments. So what cannot be read is damaged only if the store has no segment that is new to
 //! us.
 
@@ -11,15 +11,18 @@ use std::sync::{Arc, Mutex};
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::SegmentName;
 use crate::index::segment::segment_name;
-use crate::mount::lock;
 use crate::repo::open::Repository;
 use crate::repo::read::{IndexedRepository, ReadError};
+use crate::repo::snapshot::SnapshotError;
+use crate::repo::snapshot::choose::SnapshotList;
+use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
+use crate::sys::parallel::lock;
 
 /// How often one read follows its chunks to a new place.
 const RENEWALS_MAX: usize = 4;
 
-/// Why something cannot be read. The reader gets EIO.
+/// Why something cannot be read.
 #[derive(Clone, Debug)]
 pub struct Unread {
     pub kind: ErrorKind,
@@ -96,7 +99,10 @@ impl Source {
     }
 
     /// Calls `read`, and again with a newer index if it meets damage.
-    pub fn read<T>(&self, read: impl Fn(&IndexedRepository) -> Result<T, Unread>) -> Result<T, Unread> {
+    pub fn read<T>(
+        &self,
+        mut read: impl FnMut(&IndexedRepository) -> Result<T, Unread>,
+    ) -> Result<T, Unread> {
         for _ in 0..RENEWALS_MAX {
             let used = self.current();
             match read(&used) {
@@ -110,5 +116,48 @@ impl Source {
             }
         }
         read(&self.current())
+    }
+}
+
+/// Looks for new and forgotten snapshots.
+pub struct SnapshotWatch {
+    source: Arc<Source>,
+    /// The repository, with a cache of the snapshots' records.
+    repository: Repository,
+    /// The objects that the last list was made from.
+    objects: Mutex<Option<Vec<Key>>>,
+}
+
+impl SnapshotWatch {
+    pub fn new(source: Arc<Source>) -> Self {
+        Self { repository: source.repository().remembering(), source, objects: Mutex::default() }
+    }
+
+    /// Gives the snapshots to `take`, unless they are those that it has last accepted.
+    pub fn look(&self, take: impl FnOnce(SnapshotList) -> Result<(), Unread>) -> Result<(), Unread> {
+        let client = self.repository.client();
+        let unread = |error: SnapshotError| Unread::new(error.kind(), chain(&error));
+        let mut objects = Vec::new();
+        let (snapshots, decisions) = client.beside(
+            || client.list(ObjectKind::Snapshot.prefix()),
+            || client.list(ObjectKind::Decision.prefix()),
+        );
+        for listed in [snapshots, decisions] {
+            objects
+                .extend(listed.map_err(SnapshotError::Store).map_err(unread)?.into_iter().map(|one| one.key));
+        }
+        if lock(&self.objects).as_ref() == Some(&objects) {
+            return Ok(());
+        }
+        let newest = self.source.current().repository().with_newest_keys();
+        let newest = newest.map_err(|error| Unread::new(error.kind(), chain(&error)))?;
+        let keyring = newest.keyring();
+        // A snapshot's segments are stored before it, so the index has those of all that are listed here.
+        let (list, renewed) = client.beside(|| SnapshotList::read(client, keyring), || self.source.renew());
+        let list = list.map_err(unread)?;
+        renewed?;
+        take(list)?;
+        *lock(&self.objects) = Some(objects);
+        Ok(())
     }
 }

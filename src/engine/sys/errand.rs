@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, TryRecvError, bounded};
 
-use crate::mount::lock;
+use crate::sys::parallel::lock;
 
 /// When the latest run began, and a channel that closes when it ends.
 #[derive(Default)]
