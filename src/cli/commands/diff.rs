@@ -56,7 +56,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     };
     let old_snapshot = opened.snapshot(&old.snapshot, &args.filter)?;
     let path = path_of(old.path.as_deref())?;
-    let options = DiffOptions { contents_only: !args.metadata };
+    let options = DiffOptions { contents_only: !args.metadata, is_brief: false };
     let json = context.output.json;
     let mut out = BufWriter::new(Stdout::lock());
     let mut see = |change: Change| write_change(&mut out, &change, json).map_err(BrowseError::Output);

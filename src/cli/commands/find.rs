@@ -161,6 +161,7 @@ fn find_options(args: &Args, below: &Path) -> Result<FindOptions, Failure> {
         FindType::Device => vec![EntryKind::CharDev, EntryKind::BlockDev],
     });
     Ok(FindOptions {
+        skips_repeats: false,
         patterns: args.patterns.clone(),
         ignore_case: args.ignore_case,
         kinds: kinds.collect(),

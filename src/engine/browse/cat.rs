@@ -111,7 +111,7 @@ pub fn warn_of_fault(reading: &Reading<'_>, path: &[u8], entry: &Entry) {
     }
 }
 
-fn browse_error(error: BodyError, path: &[u8], entry: &Entry) -> BrowseError {
+pub(super) fn browse_error(error: BodyError, path: &[u8], entry: &Entry) -> BrowseError {
     match error {
         BodyError::Output(error) => BrowseError::Output(error),
         BodyError::TooLong => BrowseError::Length {

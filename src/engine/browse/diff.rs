@@ -8,6 +8,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::base::limits;
+use crate::browse::directory::differing;
 use crate::browse::error::BrowseError;
 use crate::browse::live::{LiveEntry, LiveTree, warn};
 use crate::browse::path::{SnapPath, push};
@@ -77,6 +78,8 @@ pub struct DiffSummary {
 pub struct DiffOptions {
     /// Ignore entries with only metadata changes.
     pub contents_only: bool,
+    /// Report a directory that only one side has, but not what is in it.
+    pub is_brief: bool,
 }
 
 /// Compares `path` in `old` with `path` in `new`, and calls `see` for each difference, in order.
@@ -204,29 +207,38 @@ impl<'a, 'r> Diff<'a, 'r> {
         if self.levels.len() >= limits::TREE_DEPTH_MAX {
             return Err(BrowseError::TooDeep { path: show(&path) });
         }
-        let old = old.map_or(Ok(Vec::new()), |tree| self.reading.tree(&path, &tree));
-        let new: Result<Vec<New>, BrowseError> = match (new, &self.live) {
-            (Some(Contents::Tree(tree)), _) => {
-                self.reading.tree(&path, &tree).map(|all| all.into_iter().map(|one| (one, None)).collect())
-            }
-            (Some(Contents::Live(ticket)), Some(live)) => {
-                Ok(live.list(&self.reading, &ticket).into_iter().map(|(one, at)| (one, Some(at))).collect())
-            }
-            _ => Ok(Vec::new()),
-        };
-        let (mut old, new) = match (old, new) {
+        let (mut old, new) = match self.read(&path, old, new) {
             // A directory that cannot be read on one side is skipped, and the others are still compared.
-            (Err(error), _) | (_, Err(error)) if error.is_partial() && !self.levels.is_empty() => {
+            Err(error) if error.is_partial() && !self.levels.is_empty() => {
                 self.summary.unreadable.add(None, &error);
                 return Ok(());
             }
-            (old, new) => (old?, new?),
+            read => read?,
         };
         if self.without_attachments && path.is_empty() {
             old.retain(|entry| entry.name != DIRECTORY.as_bytes());
         }
         self.levels.push(Level { path, old: old.into_iter().peekable(), new: new.into_iter().peekable() });
         Ok(())
+    }
+
+    /// The entries of both sides, perhaps without some that are the same.
+    fn read(
+        &self,
+        path: &[u8],
+        old: Option<ChunkList>,
+        new: Option<Contents>,
+    ) -> Result<(Vec<Entry>, Vec<New>), BrowseError> {
+        let (tree, live) = match (new, &self.live) {
+            (Some(Contents::Tree(tree)), _) => (tree, Vec::new()),
+            (Some(Contents::Live(ticket)), Some(live)) => {
+                (ChunkList::default(), live.list(&self.reading, &ticket))
+            }
+            _ => Default::default(),
+        };
+        let [old, new] = differing(&self.reading, path, [&old.unwrap_or_default(), &tree])?;
+        let live = live.into_iter().map(|(one, at)| (one, Some(at)));
+        Ok((old, new.into_iter().map(|one| (one, None)).chain(live).collect()))
     }
 
     /// Compares everything in the directories that were descended into.
@@ -286,6 +298,7 @@ impl<'a, 'r> Diff<'a, 'r> {
         });
         match (&old, &new) {
             (None, None) => Ok(()),
+            (None, _) | (_, None) if self.options.is_brief => Ok(()),
             _ => self.push(path.to_vec(), old, new),
         }
     }

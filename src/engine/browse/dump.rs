@@ -4,14 +4,13 @@
 //! lost chunk does not abort the archive: the header has already given the file's length, so lost data is
 //! replaced with zeros and the report names the file.
 
-use std::collections::HashMap;
-use std::collections::hash_map::Entry as Slot;
 use std::io::Write;
 
 use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Event;
+use crate::browse::archive::members::{Member, Members};
 use crate::browse::cat::{note_log, warn_of_fault, write_file};
 use crate::browse::content::{Body, BodyError, write_zeros};
 use crate::browse::error::BrowseError;
@@ -19,9 +18,8 @@ use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
 use crate::browse::stream::{self, Feeder, Output};
 use crate::browse::tar_header::{end_blocks, member_header, padding_len};
-use crate::browse::walk::{Step, TolerantVisitor, Unreadable, look_up, walk};
+use crate::browse::walk::{TolerantVisitor, Unreadable, look_up, walk};
 use crate::repo::snapshot::Snapshot;
-use crate::repo::tree::links::{FileIdentity, identity};
 use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 
@@ -81,13 +79,6 @@ impl DumpReport {
     }
 }
 
-/// An archive member, as passed from the walk to the archive writer.
-struct Member {
-    path: Vec<u8>,
-    entry: Entry,
-    link_to: Option<Vec<u8>>,
-}
-
 /// Writes `path` of `snapshot` to `out`: a file's contents, anything else as a tar archive.
 pub fn dump(
     reading: &Reading<'_>,
@@ -130,35 +121,9 @@ fn feed(
     feeder: &mut Feeder<'_, Member>,
     unreadable: &mut Unreadable,
 ) -> Result<(), BrowseError> {
-    // The first path seen for each hard-linked file. Other files take no memory here.
-    let mut first_names: HashMap<FileIdentity, Vec<u8>> = HashMap::new();
-    let heard = |heard: bool| if heard { Ok(()) } else { Err(BrowseError::Interrupted) };
-    let see = |path: &[u8], entry: &mut Entry| {
-        let name = path.strip_prefix(b"/").unwrap_or(path).to_vec();
-        let link_to = identity(entry).and_then(|identity| match first_names.entry(identity) {
-            Slot::Occupied(first) => Some(first.get().clone()),
-            Slot::Vacant(free) => {
-                free.insert(name.clone());
-                None
-            }
-        });
-        let chunks = match entry.kind {
-            EntryKind::File => std::mem::take(&mut entry.chunks),
-            _ => ChunkList::default(),
-        };
-        let has_content = link_to.is_none();
-        heard(feeder.mark(Member { path: name, entry: bare(entry), link_to }))?;
-        if has_content {
-            reading.each_id(path, &chunks, |id| heard(feeder.chunk(id)))?;
-        }
-        Ok(Step::Into)
-    };
+    let mut members = Members::new(reading, feeder, true);
+    let see = |path: &[u8], entry: &mut Entry| members.feed(path, entry);
     walk(reading, root, start, &mut TolerantVisitor { see, unreadable })
-}
-
-/// The entry, but without the chunks of a directory, which an archive does not need.
-fn bare(entry: &Entry) -> Entry {
-    Entry { chunks: ChunkList::default(), ..entry.clone() }
 }
 
 struct Archive<'a, 'r> {

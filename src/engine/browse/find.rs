@@ -13,12 +13,14 @@ use serde::Serialize;
 
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
+use crate::browse::directory::Joint;
 use crate::browse::error::BrowseError;
 use crate::browse::near::SimilarPaths;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
 use crate::browse::row::Row;
 use crate::browse::walk::{Step, Unreadable, Visitor, look_up, walk};
+use crate::filter::look_alikes;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{Entry, EntryKind};
 
@@ -42,6 +44,8 @@ pub struct FindOptions {
     pub smaller: Option<u64>,
     /// The directory to search; defaults to the root.
     pub below: SnapPath,
+    /// Skip what an earlier one of the snapshots has unchanged at the same path, where that saves reading.
+    pub skips_repeats: bool,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -109,6 +113,23 @@ impl<'a> Matcher<'a> {
     }
 }
 
+/// The patterns for names that contain `typed`, in any case and with accents in either form. With `*` or `?`,
+/// the whole name must match.
+pub fn containing(typed: &str) -> Vec<String> {
+    let piece = |c: char| match c {
+        '*' | '?' => c.to_string(),
+        '[' | ']' | '{' | '}' | '\\' => format!("\\{c}"),
+        // Globs ignore the case of ASCII letters only.
+        c if !c.is_ascii() && c.is_alphabetic() => {
+            format!("{{{c},{},{}}}", c.to_lowercase(), c.to_uppercase())
+        }
+        c => c.to_string(),
+    };
+    let any = if typed.contains(['*', '?']) { "" } else { "*" };
+    let pattern = |form: String| format!("{any}{}{any}", form.chars().map(piece).collect::<String>());
+    look_alikes(typed).into_iter().chain([typed.to_owned()]).map(pattern).collect()
+}
+
 /// Calls `see` for every matching entry of `snapshots`.
 pub fn find(
     reading: &Reading<'_>,
@@ -122,6 +143,7 @@ pub fn find(
         see,
         snapshot: String::new(),
         barren: HashSet::new(),
+        parts: HashSet::new(),
         path_depends: !matcher.paths.is_empty(),
         open: Vec::new(),
         near: SimilarPaths::new(&options.patterns),
@@ -166,6 +188,8 @@ struct Search<'a> {
     see: &'a mut dyn FnMut(Row) -> Result<(), BrowseError>,
     snapshot: String,
     barren: HashSet<[u8; 16]>,
+    /// The parts of directories that were searched, if repeats are skipped.
+    parts: HashSet<Joint>,
     path_depends: bool,
     /// For each open directory, the match count when it was entered.
     open: Vec<u64>,
@@ -193,9 +217,26 @@ impl Visitor for Search<'_> {
         Ok(Step::Into)
     }
 
+    fn wants_part(&mut self, path: &[u8], joint: Joint) -> bool {
+        if self.parts.len() >= BARREN_MAX {
+            self.parts.clear();
+        }
+        !self.matcher.options.skips_repeats || self.parts.insert(joint.at(path))
+    }
+
+    fn wants_file(&self, name: &[u8]) -> bool {
+        let Matcher { options, names, has_patterns, .. } = self.matcher;
+        !options.skips_repeats
+            || self.path_depends
+            || !has_patterns
+            || names.is_match(OsStr::from_bytes(name))
+    }
+
     fn leave(&mut self, path: &[u8], directory: &Entry) {
         let before = self.open.pop();
-        if before == Some(self.report.found) && self.barren.len() < BARREN_MAX {
+        // A skipped part may have had matches.
+        let is_known = !self.matcher.options.skips_repeats;
+        if is_known && before == Some(self.report.found) && self.barren.len() < BARREN_MAX {
             self.barren.insert(directory.chunks.key(if self.path_depends { path } else { b"" }));
         }
     }

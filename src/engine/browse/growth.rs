@@ -4,12 +4,13 @@
 //! adds nothing, and a large file adds only the parts that changed. That takes a walk over all earlier
 //! snapshots, in which each tree is read only once.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use serde::Serialize;
 
 use crate::base::ids::{ChunkKind, SnapshotId};
 use crate::base::monitor::Event;
+use crate::browse::directory::Joint;
 use crate::browse::error::BrowseError;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
@@ -32,6 +33,8 @@ pub struct Added {
 pub struct Growth {
     /// What was added in and below each directory; `/` is the empty path.
     pub directories: BTreeMap<Vec<u8>, Added>,
+    /// The bytes that each snapshot added, before compression.
+    pub snapshots: HashMap<SnapshotId, u64>,
     /// New chunks that the index lacks.
     pub missing_chunks: u64,
     pub unreadable: Unreadable,
@@ -49,17 +52,19 @@ pub fn growth(
     for snapshot in &all[..end] {
         (count.snapshot, count.is_chosen) = (snapshot.id.short(), chosen.contains(&snapshot.id));
         reading.monitor.event(Event::Current(&count.snapshot));
+        let before = count.total_bytes();
         match root_of(snapshot).and_then(|root| walk(reading, &root, &SnapPath::default(), &mut count)) {
             Err(error) if error.is_partial() => count.unreadable(error)?,
             walked => walked?,
         }
+        count.growth.snapshots.insert(snapshot.id, count.total_bytes() - before);
     }
     Ok(count.growth)
 }
 
 struct Count<'a, 'r> {
     reading: &'a Reading<'r>,
-    trees: HashSet<[u8; 16]>,
+    trees: HashSet<Joint>,
     /// Eight bytes of each id: a collision would only hide one chunk.
     chunks: HashSet<u64>,
     snapshot: String,
@@ -68,6 +73,10 @@ struct Count<'a, 'r> {
 }
 
 impl Count<'_, '_> {
+    fn total_bytes(&self) -> u64 {
+        self.growth.directories.get(&b""[..]).map_or(0, |all| all.added_bytes)
+    }
+
     fn file(&mut self, path: &[u8], entry: &Entry) -> Result<(), BrowseError> {
         let (reading, mut added) = (self.reading, Added::default());
         reading.each_id(path, &entry.chunks, |id| {
@@ -95,13 +104,17 @@ impl Count<'_, '_> {
 impl Visitor for Count<'_, '_> {
     fn entry(&mut self, path: &[u8], entry: &mut Entry) -> Result<Step, BrowseError> {
         if entry.kind == EntryKind::Dir {
-            return Ok(if self.trees.insert(entry.chunks.key(b"")) { Step::Into } else { Step::Over });
+            return Ok(Step::Into);
         }
         match self.file(path, entry) {
             Err(error) if error.is_partial() => self.unreadable(error)?,
             counted => counted?,
         }
         Ok(Step::Over)
+    }
+
+    fn wants_part(&mut self, _path: &[u8], joint: Joint) -> bool {
+        self.trees.insert(joint)
     }
 
     fn unreadable(&mut self, error: BrowseError) -> Result<(), BrowseError> {

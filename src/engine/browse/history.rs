@@ -9,6 +9,7 @@ use serde::Serialize;
 
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
+use crate::browse::directory::Directory;
 use crate::browse::error::BrowseError;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
@@ -94,9 +95,9 @@ fn find(
     path: &SnapPath,
 ) -> Result<Result<Entry, Change>, BrowseError> {
     let (root, mut last) = (root_of(snapshot)?, ChunkList::default());
-    let found = lookup::look_up(&root, &path.to_bytes(), |above, list| {
+    let found = lookup::look_up_near(&root, &path.to_bytes(), |above, list, name| {
         last.clone_from(list);
-        reading.tree(above, list)
+        Ok(Vec::from_iter(Directory::open(reading, above, list)?.find(name)?))
     });
     let missing = match found {
         Ok(found) => return Ok(found.entry.ok_or(Change::Gone)),
@@ -106,7 +107,7 @@ fn find(
     };
     let (above, name) =
         missing.split_at(missing.iter().rposition(|byte| *byte == b'/').map_or(0, |at| at + 1));
-    let (_, left_out) = reading.repository.read_directory(&last).unwrap_or_default();
+    let left_out = Directory::open(reading, above, &last).and_then(|one| one.left_out()).unwrap_or_default();
     let has_fault = || {
         let directory = lookup::look_up(&root, above, |above, list| reading.tree(above, list));
         directory.is_ok_and(|found| found.entry.is_some_and(|entry| entry.fault.is_some()))

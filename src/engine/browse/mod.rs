@@ -1,14 +1,16 @@
 //! Floor 6: browsing: reads a snapshot without restoring it.
 //!
-//! Listing, searching, comparing and counting read only trees, so the maintainer role is enough; only `cat`
-//! and `dump` read file contents. Nothing here writes to a repository or the file system, or formats output:
+//! Listing, searching, comparing and counting read only trees, so the maintainer role is enough; only `cat`,
+//! `dump` and `archive` read file contents. Nothing here writes to a repository or the file system, or formats output:
 //! results are returned as serialisable values or passed to callbacks.
 
+pub mod archive;
 pub mod cat;
 pub mod choosing;
 pub mod content;
 pub mod diff;
 pub mod diff_live;
+pub mod directory;
 pub mod distinct;
 pub mod dump;
 pub mod error;
@@ -22,6 +24,7 @@ pub mod path;
 pub mod pipe;
 pub mod reading;
 pub mod row;
+pub mod sizes;
 pub mod stats;
 pub mod stream;
 pub mod tar_header;

@@ -20,6 +20,29 @@ impl SnapPath {
         Ok(Self(names))
     }
 
+    pub fn names(&self) -> &[Vec<u8>] {
+        &self.0
+    }
+
+    /// The path of the entry `name` in this directory.
+    pub fn child(&self, name: &[u8]) -> Self {
+        self.join(&Self(vec![name.to_vec()]))
+    }
+
+    pub fn join(&self, below: &Self) -> Self {
+        Self([&self.0[..], &below.0].concat())
+    }
+
+    /// The root is its own parent.
+    pub fn parent(&self) -> Self {
+        Self(self.0[..self.0.len().saturating_sub(1)].to_vec())
+    }
+
+    /// The rest of this path, if it is at or below `top`.
+    pub fn below(&self, top: &Self) -> Option<Self> {
+        self.0.strip_prefix(&top.0[..]).map(|rest| Self(rest.to_vec()))
+    }
+
     pub fn is_root(&self) -> bool {
         self.0.is_empty()
     }

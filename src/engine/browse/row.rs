@@ -74,6 +74,11 @@ pub fn encode_path(path: &[u8]) -> (String, Option<String>) {
     }
 }
 
+/// The path that [`encode_path`] was given.
+pub fn decode_path(text: &str, base64: Option<&str>) -> Vec<u8> {
+    base64.and_then(|exact| BASE64.decode(exact).ok()).unwrap_or_else(|| text.into())
+}
+
 pub fn kind_word(kind: EntryKind) -> &'static str {
     match kind {
         EntryKind::File => "file",

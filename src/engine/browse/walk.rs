@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use crate::base::error_kind::chain;
 use crate::base::limits;
+use crate::browse::directory::{Directory, Entries, Joint};
 use crate::browse::error::BrowseError;
 use crate::browse::path::{SnapPath, push};
 use crate::browse::reading::Reading;
@@ -24,6 +25,16 @@ pub trait Visitor {
     /// Called for each entry, parents first. May move fields out of a file's entry, but must leave a
     /// directory's chunks in place.
     fn entry(&mut self, path: &[u8], entry: &mut Entry) -> Result<Step, BrowseError>;
+
+    /// False to skip a part of the directory `path`, because a part with the same joint was seen.
+    fn wants_part(&mut self, _path: &[u8], _joint: Joint) -> bool {
+        true
+    }
+
+    /// False if a regular file of this name may be skipped.
+    fn wants_file(&self, _name: &[u8]) -> bool {
+        true
+    }
 
     /// Called after everything readable below `directory`.
     fn leave(&mut self, _path: &[u8], _directory: &Entry) {}
@@ -97,8 +108,9 @@ impl Unreadable {
     }
 }
 
-struct Level {
-    entries: std::vec::IntoIter<Entry>,
+struct Level<'r> {
+    /// `None` if the directory cannot be read.
+    entries: Option<Entries<'r>>,
     path_len: usize,
     directory: Option<Entry>,
 }
@@ -112,6 +124,26 @@ pub fn look_up(
     find(reading, root, &path.to_bytes())
 }
 
+/// Like [`look_up`], but follows no link at all, and a missing path is `None` too.
+pub fn look_up_exactly(
+    reading: &Reading<'_>,
+    root: &ChunkList,
+    path: &SnapPath,
+) -> Result<Option<Entry>, BrowseError> {
+    let (mut above, mut found) = (Vec::new(), None::<Entry>);
+    for name in path.names() {
+        let tree = match &found {
+            None if above.is_empty() => root,
+            Some(entry) if entry.is_lost_directory() => return Err(BrowseError::Lost { path: show(&above) }),
+            Some(entry) if entry.kind == EntryKind::Dir => &entry.chunks,
+            _ => return Ok(None),
+        };
+        found = Directory::open(reading, &above, tree)?.find(name)?;
+        push(&mut above, name);
+    }
+    Ok(found)
+}
+
 /// Like [`look_up`], but also follows a link at the end of `path`.
 pub fn look_through(
     reading: &Reading<'_>,
@@ -122,7 +154,9 @@ pub fn look_through(
 }
 
 fn find(reading: &Reading<'_>, root: &ChunkList, path: &[u8]) -> Result<Option<Entry>, BrowseError> {
-    let found = lookup::look_up(root, path, |above, list| reading.tree(above, list));
+    let found = lookup::look_up_near(root, path, |above, list, name| {
+        Directory::open(reading, above, list)?.around(name)
+    });
     found.map(|found| found.entry).map_err(|error| match error {
         LookupError::Unreadable(error) => error,
         LookupError::Missing(Missing::NotFound { path, near, link }) => {
@@ -162,11 +196,17 @@ pub fn walk_below(
     directory: Option<Entry>,
     visitor: &mut dyn Visitor,
 ) -> Result<(), BrowseError> {
-    let entries = reading.tree(path, list)?.into_iter();
+    let entries = Some(Directory::open(reading, path, list)?.entries());
     let mut levels = vec![Level { entries, path_len: path.len(), directory }];
-    while let Some(level) = levels.last_mut() {
+    while let Some((level, above)) = levels.split_last_mut() {
         path.truncate(level.path_len);
-        let Some(mut entry) = level.entries.next() else {
+        let next = match level.entries.as_mut().map_or(Ok(None), |entries| next(entries, path, visitor)) {
+            Err(error) if error.is_partial() && !above.is_empty() => {
+                visitor.unreadable(error).map(|()| None)?
+            }
+            next => next?,
+        };
+        let Some(mut entry) = next else {
             if let Some(directory) = &level.directory {
                 visitor.leave(path, directory);
             }
@@ -180,20 +220,34 @@ pub fn walk_below(
                 let read = if levels.len() >= limits::TREE_DEPTH_MAX {
                     Err(BrowseError::TooDeep { path: show(path) })
                 } else {
-                    reading.tree(path, &entry.chunks)
+                    Directory::open(reading, path, &entry.chunks)
                 };
                 let entries = match read {
                     Err(error) if error.is_partial() => {
                         visitor.unreadable(error)?;
-                        Vec::new()
+                        None
                     }
-                    read => read?,
+                    read => Some(read?.entries()),
                 };
-                let entries = entries.into_iter();
                 levels.push(Level { entries, path_len: path.len(), directory: Some(entry) });
             }
             _ => {}
         }
     }
     Ok(())
+}
+
+fn next(
+    entries: &mut Entries<'_>,
+    path: &[u8],
+    visitor: &mut dyn Visitor,
+) -> Result<Option<Entry>, BrowseError> {
+    while let Some(joint) = entries.due() {
+        if visitor.wants_part(path, joint) {
+            entries.read_part(&|name| visitor.wants_file(name))?;
+        } else {
+            entries.skip_part();
+        }
+    }
+    Ok(entries.take())
 }

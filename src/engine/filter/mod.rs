@@ -34,7 +34,7 @@ pub use self::kept::Rules;
 pub use self::marks::{IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
 pub use self::options::{FilterOptions, check_pattern, read_exclude_file};
 pub use self::reason::{FilterError, Reason};
-pub use self::spellings::at_home;
+pub use self::spellings::{at_home, look_alikes};
 pub use self::stored::Patterns;
 
 use self::marks::Mark;

@@ -17,7 +17,7 @@ pub fn at_home(pattern: &str, home: &Home) -> Option<String> {
 }
 
 /// The spellings that look like `pattern`: macOS decomposes accents, and other systems compose them.
-pub(super) fn look_alikes(pattern: &str) -> Vec<String> {
+pub fn look_alikes(pattern: &str) -> Vec<String> {
     // In a class, a decomposed letter would be two choices.
     if pattern.is_ascii() || pattern.contains('[') {
         return Vec::new();

@@ -257,6 +257,21 @@ pub fn entry_lines(tree: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     (1..).zip(lines).skip(usize::from(tree.starts_with(left_out::MARK)))
 }
 
+/// The name in `line`, if that is a regular file's and needs no decoding.
+pub fn plain_file_name(line: &[u8]) -> Option<&[u8]> {
+    let rest = line.strip_prefix(br#"{"name":""#)?;
+    let (name, rest) = rest.split_at(rest.iter().position(|byte| matches!(byte, b'"' | b'\\'))?);
+    rest.starts_with(br#"","type":"file""#).then_some(name)
+}
+
+/// What the tree that begins with `start` lacks.
+pub fn decode_left_out(start: &[u8]) -> Result<LeftOut, TreeError> {
+    if !start.starts_with(left_out::MARK) {
+        return Ok(LeftOut::default());
+    }
+    LeftOut::decode(start.split(|byte| *byte == b'\n').next().unwrap_or_default())
+}
+
 /// True if `line` is in this hard link group. A file name cannot match, because its quotes are escaped.
 pub fn is_in_group(line: &[u8], (system, inode): (u64, u64)) -> bool {
     let field = format!("\"hardlink\":[{system},{inode}]");

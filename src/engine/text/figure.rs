@@ -96,13 +96,18 @@ pub fn numbers(numbers: &[(Tone, String, &str)]) -> String {
 }
 
 /// A grid of cards, the worst first, and otherwise in the given order.
-pub fn cards(mut cards: Vec<Card>) -> String {
+pub fn cards(cards: Vec<Card>) -> String {
+    linked_cards(cards, escape)
+}
+
+/// Like [`cards`]; `heading` turns a title into HTML.
+pub fn linked_cards(mut cards: Vec<Card>, heading: impl Fn(&str) -> String) -> String {
     cards.sort_by_key(|card| card.tone);
     let one = |card: &Card| {
         format!(
             "<section class=\"card {}\"><header><h3>{}</h3><span>{}</span></header>{}</section>\n",
             card.tone.class(),
-            escape(&card.title),
+            heading(&card.title),
             escape(&card.state),
             card.gauges.iter().map(Gauge::html).collect::<String>()
         )

@@ -5,17 +5,22 @@
 use crate::text::escape;
 
 /// The one design of all pages: for screens of any width, light and dark, and for A4.
-const STYLE: &str = include_str!("style.css");
+pub const STYLE: &str = include_str!("style.css");
 
 /// A whole page. `title` is text; `body` is HTML, in which every value was passed through [`escape`].
 pub fn page(title: &str, body: &str) -> String {
+    styled(title, STYLE, &format!("<h1>{}</h1>\n{body}", escape(title)))
+}
+
+/// Like [`page`], with another style sheet and without a heading.
+pub fn styled(title: &str, style: &str, body: &str) -> String {
     let title = escape(title);
     format!(
         "<!DOCTYPE html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\
          <meta http-equiv=\"Content-Security-Policy\" \
          content=\"default-src 'none'; style-src 'unsafe-inline'; img-src data:; form-action 'self'; base-uri 'none'\">\
          <meta name=\"viewport\" content=\"width=device-width\"><title>{title}</title>\n\
-         <style>{STYLE}</style></head><body><main>\n<h1>{title}</h1>\n{body}</main></body></html>\n"
+         <style>{style}</style></head><body><main>\n{body}</main></body></html>\n"
     )
 }
 

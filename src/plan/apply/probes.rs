@@ -191,7 +191,7 @@ fn compare(
             let exclude = [exclude, &["/.lifeboat".to_owned()]].concat();
             // Invalid patterns were rejected when the plan was built.
             let excluded = Patterns::new(&exclude).unwrap_or_default();
-            let options = DiffOptions { contents_only: true };
+            let options = DiffOptions { contents_only: true, is_brief: false };
             let mut see = |change: Change| {
                 let is_dir = change.old_type == Some(EntryKind::Dir);
                 let is_excluded = excluded.covers(change.path.as_bytes(), 0, is_dir);

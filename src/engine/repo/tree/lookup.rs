@@ -82,6 +82,15 @@ pub fn look_up<E>(
     path: &[u8],
     mut read: impl FnMut(&[u8], &ChunkList) -> Result<Vec<Entry>, E>,
 ) -> Result<Found, LookupError<E>> {
+    look_up_near(root, path, |above, list, _| read(above, list))
+}
+
+/// Like [`look_up`], but `read` gets the name that is wanted, and may return only the entries around it.
+pub fn look_up_near<E>(
+    root: &ChunkList,
+    path: &[u8],
+    mut read: impl FnMut(&[u8], &ChunkList, &[u8]) -> Result<Vec<Entry>, E>,
+) -> Result<Found, LookupError<E>> {
     let missing = |why| Err(LookupError::Missing(why));
     let follows_last = path.ends_with(b"/") || path.ends_with(b"/.");
     let mut left: Vec<Vec<u8>> = names_of(path);
@@ -93,7 +102,7 @@ pub fn look_up<E>(
             continue;
         }
         let above = path_of(&reached);
-        let mut entries = read(&above, reached.last().map_or(root, |entry| &entry.chunks))
+        let mut entries = read(&above, reached.last().map_or(root, |entry| &entry.chunks), &name)
             .map_err(LookupError::Unreadable)?;
         let path = [&above[..], b"/", &name].concat();
         let Some(at) = entries.iter().position(|entry| entry.name == name) else {

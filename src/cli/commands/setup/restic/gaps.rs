@@ -61,7 +61,14 @@ pub fn has_files(recent: &[&Original], context: &Context) -> Result<bool, Failur
                 }
                 Ok(())
             };
-            diff_snapshots(&reading, old, new, &top, DiffOptions { contents_only: true }, &mut see)?;
+            diff_snapshots(
+                &reading,
+                old,
+                new,
+                &top,
+                DiffOptions { contents_only: true, is_brief: false },
+                &mut see,
+            )?;
             emptied.extend(found.emptied());
             lacking.append(&mut found.lacking);
         }

@@ -1,0 +1,291 @@
+//! Reads a directory by parts, so that a large one costs only what is needed of it.
+//!
+//! A tree is sorted lines, cut into chunks at any byte. Part `n` runs from behind the first line feed of chunk
+//! `n` to the next line feed in a later chunk; part 0 begins with the tree. So a name is found by bisection,
+//! and two trees have the same lines where the same chunks meet.
+
+use std::collections::HashSet;
+
+use bytes::Bytes;
+
+use crate::base::ids::{ChunkId, ChunkKind};
+use crate::base::limits;
+use crate::browse::error::BrowseError;
+use crate::browse::reading::{Reading, at};
+use crate::repo::read::ReadError;
+use crate::repo::tree::{
+    ChunkList, Entry, LeftOut, TreeError, decode_entry, decode_left_out, entry_lines, plain_file_name,
+};
+
+/// In a directory of up to this many chunks, all names are candidates for one that was mistyped.
+const SMALL_CHUNKS_MAX: usize = 8;
+
+/// Identifies a part by its chunk and the next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Joint([u8; 16]);
+
+impl Joint {
+    /// The same, but only in the directory `path`.
+    pub fn at(mut self, path: &[u8]) -> Self {
+        blake3::Hasher::new().update(&self.0).update(path).finalize_xof().fill(&mut self.0);
+        self
+    }
+}
+
+pub struct Directory<'r> {
+    reading: Reading<'r>,
+    /// For errors.
+    path: Vec<u8>,
+    ids: Vec<ChunkId>,
+}
+
+impl<'r> Directory<'r> {
+    pub fn open(reading: &Reading<'r>, path: &[u8], list: &ChunkList) -> Result<Self, BrowseError> {
+        let ids = reading.repository.resolve(list).map_err(|source| at(path, source))?;
+        Ok(Self { reading: *reading, path: path.to_vec(), ids })
+    }
+
+    pub fn left_out(&self) -> Result<LeftOut, BrowseError> {
+        decode_left_out(&self.text(0)?).map_err(|error| self.damaged(error))
+    }
+
+    pub fn find(&self, name: &[u8]) -> Result<Option<Entry>, BrowseError> {
+        Ok(self.part(self.part_of(name)?, &|file| file == name)?.into_iter().find(|entry| entry.name == name))
+    }
+
+    /// The entry `name`, or else entries that may have been meant.
+    pub fn around(self, name: &[u8]) -> Result<Vec<Entry>, BrowseError> {
+        match self.find(name)? {
+            Some(entry) => Ok(vec![entry]),
+            None if self.ids.len() > SMALL_CHUNKS_MAX => self.part(self.part_of(name)?, &|_| true),
+            None => self.entries().collect(|_| true),
+        }
+    }
+
+    /// Up to `count` entries, from the first whose name is not before `name`.
+    pub fn from(&self, name: &[u8], count: usize) -> Result<Vec<Entry>, BrowseError> {
+        let (mut parts, mut found) = (self.part_of(name)?..self.ids.len(), Vec::new());
+        while let Some(part) = parts.next().filter(|_| found.len() < count) {
+            found.extend(self.part(part, &|_| true)?.into_iter().filter(|entry| *entry.name >= *name));
+        }
+        found.truncate(count);
+        Ok(found)
+    }
+
+    /// Up to `count` entries before `name`, the nearest first.
+    pub fn before(&self, name: &[u8], count: usize) -> Result<Vec<Entry>, BrowseError> {
+        let (mut parts, mut found) = (0..=self.part_of(name)?, Vec::new());
+        while let Some(part) = parts.next_back().filter(|_| found.len() < count) {
+            found.extend(self.part(part, &|_| true)?.into_iter().rev().filter(|entry| *entry.name < *name));
+        }
+        found.truncate(count);
+        Ok(found)
+    }
+
+    pub fn entries(self) -> Entries<'r> {
+        Entries { directory: self, due: 0, unread: 0, ready: Vec::new().into_iter(), last_name: Vec::new() }
+    }
+
+    fn joint(&self, part: usize) -> Joint {
+        let ids = self.ids[part..].iter().take(2).copied().collect();
+        Joint(ChunkList { ids, indirect: false }.key(&[u8::from(part == 0)]))
+    }
+
+    /// The last part that begins at or before `name`, or else the first.
+    fn part_of(&self, name: &[u8]) -> Result<usize, BrowseError> {
+        let (mut low, mut high) = (0, self.ids.len());
+        while high - low > 1 && !name.is_empty() {
+            let middle = low + (high - low) / 2;
+            let first = |part| Some((part, self.first_name(part).transpose()?));
+            match (middle..high).find_map(first) {
+                Some((_, Err(error))) => return Err(error),
+                Some((part, Ok(first))) if *first <= *name => low = part,
+                _ => high = middle,
+            }
+        }
+        Ok(low)
+    }
+
+    /// `part` is not the first.
+    fn first_name(&self, part: usize) -> Result<Option<Vec<u8>>, BrowseError> {
+        let chunk = self.chunk(part)?;
+        let mut text = chunk.slice(line_len(&chunk).unwrap_or(chunk.len())..);
+        if line_len(&text).is_none() {
+            text = self.text(part)?.into();
+        }
+        let first = entry_lines(&text).next().map(|(number, line)| decode_entry(line, number));
+        Ok(first.transpose().map_err(|error| self.damaged(error))?.map(|entry| entry.name))
+    }
+
+    /// The entries of `part`, perhaps without the regular files whose names are not `wanted`.
+    fn part(&self, part: usize, wanted: &dyn Fn(&[u8]) -> bool) -> Result<Vec<Entry>, BrowseError> {
+        let (text, mut entries) = (self.text(part)?, Vec::<Entry>::new());
+        for (number, line) in entry_lines(&text).filter(|(_, line)| plain_file_name(line).is_none_or(wanted))
+        {
+            let entry = decode_entry(line, number).map_err(|error| self.damaged(error))?;
+            self.expect_order(entries.last().map_or(&[], |last| &last.name), &entry, number)?;
+            entries.push(entry);
+        }
+        Ok(entries)
+    }
+
+    fn text(&self, part: usize) -> Result<Vec<u8>, BrowseError> {
+        let chunk = self.chunk(part)?;
+        let Some(start) = (if part == 0 { Some(0) } else { line_len(&chunk) }) else { return Ok(Vec::new()) };
+        let mut text = chunk[start..].to_vec();
+        for next in part + 1..self.ids.len() {
+            let chunk = self.chunk(next)?;
+            let end = line_len(&chunk);
+            text.extend_from_slice(&chunk[..end.unwrap_or(chunk.len())]);
+            if text.len() as u64 > limits::TREE_MAX_BYTES {
+                return Err(at(&self.path, ReadError::Limit("a directory exceeds the size limit")));
+            }
+            if end.is_some() {
+                break;
+            }
+        }
+        Ok(text)
+    }
+
+    fn chunk(&self, index: usize) -> Result<Bytes, BrowseError> {
+        self.reading.check()?;
+        let Some(id) = self.ids.get(index) else { return Ok(Bytes::new()) };
+        self.reading.repository.read_chunk(ChunkKind::Meta, id).map_err(|source| at(&self.path, source))
+    }
+
+    fn expect_order(&self, before: &[u8], entry: &Entry, line: usize) -> Result<(), BrowseError> {
+        if *before >= *entry.name {
+            return Err(self.damaged(TreeError::Value { line, what: "names are not in ascending order" }));
+        }
+        Ok(())
+    }
+
+    fn damaged(&self, error: TreeError) -> BrowseError {
+        at(&self.path, ReadError::Tree(error))
+    }
+}
+
+/// The length of the first line, with its line feed.
+fn line_len(text: &[u8]) -> Option<usize> {
+    text.iter().position(|byte| *byte == b'\n').map(|at| at + 1)
+}
+
+/// The entries of a directory in order. The caller decides for each part whether it is read.
+pub struct Entries<'r> {
+    directory: Directory<'r>,
+    due: usize,
+    /// The first of the parts that were skipped just before `due`.
+    unread: usize,
+    ready: std::vec::IntoIter<Entry>,
+    last_name: Vec<u8>,
+}
+
+impl Entries<'_> {
+    /// The next part, once all entries before it are taken.
+    pub fn due(&self) -> Option<Joint> {
+        (self.ready.len() == 0 && self.due < self.directory.ids.len()).then(|| self.directory.joint(self.due))
+    }
+
+    pub fn skip_part(&mut self) {
+        self.due += 1;
+    }
+
+    /// Regular files whose names are not `wanted` may be left out.
+    pub fn read_part(&mut self, wanted: &dyn Fn(&[u8]) -> bool) -> Result<(), BrowseError> {
+        let mut part = self.due;
+        // A line that is longer than a chunk has begun in a part that was skipped.
+        while part > self.unread && line_len(&self.directory.chunk(part)?).is_none() {
+            part -= 1;
+        }
+        let entries = self.directory.part(part, wanted)?;
+        if let Some((first, last)) = entries.first().zip(entries.last()) {
+            self.directory.expect_order(&self.last_name, first, 1)?;
+            self.last_name.clone_from(&last.name);
+        }
+        self.due += 1;
+        (self.unread, self.ready) = (self.due, entries.into_iter());
+        Ok(())
+    }
+
+    pub fn take(&mut self) -> Option<Entry> {
+        self.ready.next()
+    }
+
+    fn collect(mut self, is_wanted: impl Fn(Joint) -> bool) -> Result<Vec<Entry>, BrowseError> {
+        let mut all = Vec::new();
+        while let Some(joint) = self.due() {
+            if is_wanted(joint) {
+                self.read_part(&|_| true)?;
+                all.extend(&mut self.ready);
+            } else {
+                self.skip_part();
+            }
+        }
+        Ok(all)
+    }
+}
+
+/// The entries of two versions of the directory `path`, without the parts that they share.
+pub fn differing(
+    reading: &Reading<'_>,
+    path: &[u8],
+    trees: [&ChunkList; 2],
+) -> Result<[Vec<Entry>; 2], BrowseError> {
+    let sides = [Directory::open(reading, path, trees[0])?, Directory::open(reading, path, trees[1])?];
+    // With a chunk that occurs twice, equal joints could make different lines.
+    let repeats = sides.iter().any(|side| side.ids.iter().collect::<HashSet<_>>().len() < side.ids.len());
+    let joints: [HashSet<Joint>; 2] =
+        sides.each_ref().map(|side| (0..side.ids.len()).map(|part| side.joint(part)).collect());
+    let differs = |joint| repeats || joints.iter().any(|side| !side.contains(&joint));
+    let [old, new] = sides;
+    Ok([old.entries().collect(differs)?, new.entries().collect(differs)?])
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::browse::fixture::{Fixture, SILENT, Spec, noise};
+    use crate::repo::tree::EntryKind;
+
+    /// Lines of these lengths, by name. The `changed` ones keep their length, so that chunks stay shared.
+    fn spec(lengths: &[usize], changed: &[usize]) -> Spec {
+        lengths.iter().enumerate().fold(Spec::default(), |spec, (at, len)| {
+            let mut value = if at % 7 == 0 { vec![0; *len] } else { noise(at as u64, *len) };
+            value[len - 1] ^= u8::from(changed.contains(&at));
+            let name = format!("{at:03}{}", ["", "\"", "ü"][at % 3]);
+            spec.node(name.as_bytes(), EntryKind::File, b"", |entry| {
+                entry.xattrs = vec![(b"user.a".into(), value)]
+            })
+        })
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(60))]
+        #[test]
+        fn reading_by_parts_gives_what_reading_the_whole_tree_gives(
+            lengths in prop::collection::vec(prop_oneof![6 => 1..2000usize, 1 => 7000..40_000usize], 0..60),
+            changed in prop::collection::vec(0..60usize, 0..9),
+            cut in 0..3usize,
+        ) {
+            let mut fixture = Fixture::new();
+            let specs = [spec(&lengths, &[]), spec(&lengths[..lengths.len().saturating_sub(cut)], &changed)];
+            let trees = specs.map(|spec| fixture.backup("host", &spec).root.read().unwrap());
+            let repository = fixture.open();
+            let reading = Reading { repository: &repository, monitor: &SILENT, interrupt: &fixture.interrupt, threads: 1 };
+            let whole = trees.each_ref().map(|tree| repository.read_tree(tree).unwrap());
+            let directory = Directory::open(&reading, b"", &trees[0]).unwrap();
+            for (at, entry) in whole[0].iter().enumerate() {
+                prop_assert!(directory.find(&entry.name).unwrap().as_ref() == Some(entry));
+                prop_assert!(directory.find(&[&entry.name[..], b"x"].concat()).unwrap().is_none());
+                prop_assert!(directory.from(&entry.name, 9).unwrap().iter().eq(whole[0][at..].iter().take(9)));
+                prop_assert!(directory.before(&entry.name, 9).unwrap().iter().eq(whole[0][..at].iter().rev().take(9)));
+            }
+            let only = |sides: &[Vec<Entry>; 2]| {
+                [0, 1].map(|at| sides[at].iter().filter(|one| !sides[1 - at].contains(one)).cloned().collect::<Vec<_>>())
+            };
+            prop_assert!(only(&differing(&reading, b"", trees.each_ref()).unwrap()) == only(&whole));
+        }
+    }
+}

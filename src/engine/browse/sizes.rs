@@ -1,0 +1,69 @@
+//! The sizes of directories. Trees do not record them, so they are counted, and remembered for each tree.
+
+use std::sync::Mutex;
+
+use crate::base::lru::Lru;
+use crate::browse::error::BrowseError;
+use crate::browse::reading::Reading;
+use crate::browse::walk::{Step, Visitor, walk_below};
+use crate::repo::tree::{Entry, EntryKind};
+use crate::sys::parallel::lock;
+
+/// Each takes about 100 bytes.
+const REMEMBERED_MAX: u64 = 100_000;
+
+pub struct Sizes(Mutex<Lru<[u8; 16], u64>>);
+
+impl Default for Sizes {
+    fn default() -> Self {
+        Self(Mutex::new(Lru::new(REMEMBERED_MAX)))
+    }
+}
+
+impl Sizes {
+    /// The length of a file, or of all files below a directory if that was counted.
+    pub fn known(&self, entry: &Entry) -> Option<u64> {
+        if entry.kind == EntryKind::Dir {
+            lock(&self.0).get(&entry.chunks.key(b""))
+        } else {
+            Some(entry.size)
+        }
+    }
+
+    /// Counts `directory`. If that is interrupted, the directories below it that were finished stay known.
+    pub fn count(&self, reading: &Reading<'_>, directory: &Entry) -> Result<(), BrowseError> {
+        let mut sums = Sums { sizes: self, open: vec![0] };
+        walk_below(reading, &mut Vec::new(), &directory.chunks, Some(directory.clone()), &mut sums)
+    }
+}
+
+struct Sums<'a> {
+    sizes: &'a Sizes,
+    /// The bytes so far of each directory on the way down.
+    open: Vec<u64>,
+}
+
+impl Sums<'_> {
+    fn add(&mut self, bytes: u64) {
+        if let Some(sum) = self.open.last_mut() {
+            *sum = sum.saturating_add(bytes);
+        }
+    }
+}
+
+impl Visitor for Sums<'_> {
+    fn entry(&mut self, _path: &[u8], entry: &mut Entry) -> Result<Step, BrowseError> {
+        let Some(bytes) = self.sizes.known(entry) else {
+            self.open.push(0);
+            return Ok(Step::Into);
+        };
+        self.add(bytes);
+        Ok(Step::Over)
+    }
+
+    fn leave(&mut self, _path: &[u8], directory: &Entry) {
+        let bytes = self.open.pop().unwrap_or(0);
+        lock(&self.sizes.0).insert(directory.chunks.key(b""), bytes, 1);
+        self.add(bytes);
+    }
+}
