@@ -60,6 +60,7 @@ complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "ls" -d 'List the 
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "cat" -d 'Print files from a snapshot'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "dump" -d 'Write a directory from a snapshot as a tar archive'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "mount" -d 'Show snapshots as a read-only file system'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "browse" -d 'Find and download files in a web browser'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "find" -d 'Find files by name in snapshots'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "history" -d 'List the versions of one file'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "diff" -d 'Compare two snapshots, or a snapshot and the live tree'
@@ -1142,6 +1143,32 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -s q -l quiet -
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l only -d 'Serve only this folder of this host, in all its snapshots' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l expires -d 'End after this time, such as 8h; downloads that have begun may finish' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l listen -d 'Where to listen; port 0 is any free one' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l url -d 'The address by which people reach it, behind a reverse proxy or under another name' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l allow-unencrypted -d 'Allow an address other than loopback: the link and the files then cross the network unencrypted'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l snapshot -d 'Only in this snapshot; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l host -d 'Only snapshots of this host; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l job -d 'Only snapshots of this job; may be given several times' -r

@@ -7,6 +7,7 @@ pub mod health;
 pub mod job;
 pub mod notify;
 pub mod plan;
+pub mod portal;
 pub mod rescue;
 pub mod runbook;
 pub mod schedule;

@@ -176,6 +176,7 @@ commands! {
         Cat(commands::cat::Args),
         Dump(commands::dump::Args),
         Mount(commands::mount::Args),
+        Browse(commands::browse::Args),
         Find(commands::find::Args),
         History(commands::history::Args),
         Diff(commands::diff::Args),

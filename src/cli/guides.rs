@@ -27,7 +27,7 @@ pub const GUIDES: &[Guide] = guides! {
     "Set up": "migrating", "scheduling", "notifications", "kits", "keys", "fleet", "databases", "postgres",
         "mysql", "sqlite", "redis", "containers", "disks";
     "Run": "monitoring", "retention", "checks", "parity", "copies", "drills", "memory";
-    "Recover": "disaster", "versions", "mounting", "point-in-time", "rebuild", "plans", "runbooks";
+    "Recover": "disaster", "browsing", "versions", "mounting", "point-in-time", "rebuild", "plans", "runbooks";
     "Stores": "stores", "ssh", "replicas", "object-lock", "cold-storage", "file-systems";
     "Reference": "input", "json";
 };

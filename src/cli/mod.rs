@@ -152,6 +152,7 @@ fn reads_the_past(command: &Command) -> bool {
             | Command::Cat(_)
             | Command::Dump(_)
             | Command::Mount(_)
+            | Command::Browse(_)
             | Command::Find(_)
             | Command::History(_)
             | Command::Growth(_)
@@ -174,7 +175,7 @@ fn dispatch(command: &Command, context: &Context) -> CommandResult {
             "--as-of works only with commands that read a repository, and with recover",
         )
         .hint(
-            "snapshots, ls, cat, dump, mount, find, history, diff, stats, growth, restore, check, rescue, database, \
+            "snapshots, ls, cat, dump, mount, browse, find, history, diff, stats, growth, restore, check, rescue, database, \
              bootstrap, kit open and wal list accept --as-of",
         ));
     }
@@ -196,6 +197,7 @@ fn dispatch(command: &Command, context: &Context) -> CommandResult {
         Command::Ls(args) => commands::ls::run(args, context),
         Command::Cat(args) => commands::cat::run(args, context),
         Command::Dump(args) => commands::dump::run(args, context),
+        Command::Browse(args) => commands::browse::run(args, context),
         Command::Mount(args) => commands::mount::run(args, context),
         Command::Find(args) => commands::find::run(args, context),
         Command::History(args) => commands::history::run(args, context),

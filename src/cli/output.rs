@@ -123,6 +123,11 @@ impl Output {
         self.warn(&escape::text(&format!("warning: {text}")));
     }
 
+    /// Prints a line of a log to standard error, even with `--quiet`.
+    pub fn log(&self, line: &str) {
+        say(line);
+    }
+
     /// Prints a note to standard error, unless `--quiet` was given.
     pub fn note(&self, text: &str) {
         if !self.quiet {

@@ -50,6 +50,18 @@ pub fn page(health: &Health) -> String {
     report.html()
 }
 
+/// The verdict, the hosts and what to do, as a part of another page. `heading` turns a host's name into HTML.
+pub fn summary(health: &Health, heading: impl Fn(&str) -> String) -> String {
+    let hosts = hosts(health);
+    let (tone, headline) = verdict(health, &hosts);
+    let mut html = figure::verdict(tone, &headline, &detail(health, &hosts));
+    html.extend(["<h2>Hosts</h2>", &figure::linked_cards(cards(health, &hosts), heading)]);
+    if !health.problems.is_empty() {
+        html.extend(["<h2>To do</h2>", &to_do(health, hosts.len() > 1)]);
+    }
+    html
+}
+
 /// The sentences below the verdict.
 fn detail(health: &Health, hosts: &[Host<'_>]) -> String {
     let objectives = match (health.has_objectives, health.is_met) {

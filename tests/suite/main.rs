@@ -59,6 +59,7 @@
 //! - `policies`: each role does all of its work with the rights that are printed for it, and no more
 //! - `restoring`: restores over what is there harm nothing that nobody asked for
 //! - `mount`: a mount shows what was backed up or fails with EIO, whatever happens beneath it
+//! - `portal`: `browse` shows and sends what was saved, to those who may see it, and nothing else
 //! - `disks`: block devices are saved whole, and written back only where that is safe and needed
 //! - `guards`: every guard of restores and of loads holds at every entrance
 //! - `s3`: repositories in buckets, on a real server
@@ -155,6 +156,7 @@ mod plan_runs;
 mod plan_sandbox;
 mod point_in_time;
 mod policies;
+mod portal;
 mod postgres_zoo;
 mod program;
 mod progress;

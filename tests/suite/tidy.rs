@@ -25,7 +25,7 @@ const FLOORS: &[&[&str]] = &[
     &["database"],
     &["runbook", "plan", "remake"],
     &["health", "rescue"],
-    &["drill", "job"],
+    &["drill", "job", "portal"],
     &["cli"],
 ];
 

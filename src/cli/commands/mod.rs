@@ -5,6 +5,7 @@
 
 pub mod backup;
 pub mod bootstrap;
+pub mod browse;
 pub mod cat;
 pub mod check;
 pub mod ci;

@@ -1,0 +1,200 @@
+//! `lifeboat browse`: serves the repository to a web browser, read-only.
+
+use std::ffi::OsString;
+use std::net::{SocketAddr, TcpListener};
+use std::os::unix::ffi::OsStrExt as _;
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use clap::builder::{OsStringValueParser, TypedValueParser};
+use crossbeam_channel::{Sender, bounded, unbounded};
+
+use crate::base::error_kind::ErrorKind;
+use crate::base::role::Role;
+use crate::browse::path::SnapPath;
+use crate::cli::context::Context;
+use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::hints::DAMAGE_HINT;
+use crate::cli::values::parse_duration;
+use crate::cli::{health, opening};
+use crate::health::picture::Health;
+use crate::portal::access::{Access, PublicUrl};
+use crate::portal::catalogue::Share;
+use crate::portal::server::serve;
+use crate::portal::site::{Site, SiteOptions};
+use crate::repo::open::Repository;
+use crate::store::directory_of;
+use crate::sys::file::absolute;
+use crate::sys::quote;
+use crate::text::{escape, format};
+
+/// Find and download files in a web browser
+///
+/// Serves the repository, read-only, and prints a link. It leads from the status of the hosts to a calendar of
+/// snapshots, their folders, the versions of a file, and downloads. Whoever has the link can read all that is
+/// served, whatever the files' permissions: with --only, that is one folder.
+///
+/// The command runs until Ctrl-C, SIGTERM or --expires, and each run has a new link. Downloads are logged on
+/// standard error. The exit status is 4 if something that was read is damaged. `lifeboat man browsing` is the
+/// guide.
+#[derive(Clone, Debug, clap::Args)]
+#[command(after_help = examples! {
+    "lifeboat browse": "Browse everything, on this machine.",
+    "lifeboat browse --only files1:/home/anna --expires 8h": "Share one folder for a working day.",
+    "lifeboat browse --listen 127.0.0.1:8740 --url https://example.org/backups": "Behind a reverse proxy.",
+})]
+pub struct Args {
+    /// Serve only this folder of this host, in all its snapshots
+    #[arg(long, value_name = "HOST:PATH", value_parser = OsStringValueParser::new().try_map(parse_share))]
+    pub only: Option<Share>,
+
+    /// End after this time, such as 8h; downloads that have begun may finish
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    pub expires: Option<Duration>,
+
+    /// Where to listen; port 0 is any free one
+    #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:0")]
+    pub listen: SocketAddr,
+
+    /// Allow an address other than loopback: the link and the files then cross the network unencrypted
+    #[arg(long)]
+    pub allow_unencrypted: bool,
+
+    /// The address by which people reach it, behind a reverse proxy or under another name
+    #[arg(long, value_name = "URL", value_parser = PublicUrl::parse)]
+    pub url: Option<PublicUrl>,
+}
+
+fn parse_share(text: OsString) -> Result<Share, String> {
+    let text = text.as_bytes();
+    let colon =
+        text.iter().position(|byte| *byte == b':').filter(|at| *at > 0 && text[at + 1..].starts_with(b"/"));
+    let colon = colon.ok_or("expected a host and an absolute path, such as files1:/home/anna")?;
+    let path = SnapPath::parse(&text[colon + 1..]).map_err(|error| error.to_string())?;
+    Ok(Share { host: String::from_utf8_lossy(&text[..colon]).into_owned(), path })
+}
+
+pub fn run(args: &Args, context: &Context) -> CommandResult {
+    if !args.listen.ip().is_loopback() && !args.allow_unencrypted {
+        let text =
+            format!("on {}, the link and the files would cross the network unencrypted", args.listen.ip());
+        return Err(Failure::usage(text).hint(
+            "use an SSH tunnel or a reverse proxy (`lifeboat man browsing`), or add --allow-unencrypted",
+        ));
+    }
+    if args.expires.is_some_and(|time| time < Duration::from_secs(1)) {
+        return Err(Failure::usage("--expires must be at least 1s"));
+    }
+    let failed =
+        |error| Failure::new(ErrorKind::Failed, format!("cannot listen on {}: {error}", args.listen));
+    let listener = TcpListener::bind(args.listen).map_err(failed)?;
+    let (address, interrupt) = (listener.local_addr().map_err(failed)?, context.interrupt()?);
+    let repository = opening::repository(context, None, Role::Restorer)?;
+    repository.keyring().need(Role::Maintainer, "listing files")?;
+    // The configuration belongs to this thread, so the site asks it for the status. `None` ends the questions.
+    let (ask, asked) = unbounded::<Option<Sender<Health>>>();
+    let (output, end) = (context.output, ask.clone());
+    let options = SiteOptions {
+        share: args.only.clone(),
+        command_options: command_options(args, context)?,
+        log: Box::new(move |line| output.log(&escape::text(line))),
+        status: Box::new(move || {
+            let (reply, replied) = bounded(1);
+            ask.send(Some(reply)).ok().and_then(|()| replied.recv().ok())
+        }),
+    };
+    let indexed = repository.clone().load_index()?;
+    let access = Access::create(args.url.clone().unwrap_or_else(|| PublicUrl::of(address)), args.expires);
+    let site =
+        Site::open(indexed, access, options).map_err(|unread| Failure::new(unread.kind, unread.why))?;
+    args.only.iter().try_for_each(|share| expect_one_machine(&site, share))?;
+    announce(args, context, &site.access, address, repository.keyring().role() >= Role::Restorer)?;
+    let mut served = Ok(());
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            served = serve(listener, Arc::clone(&site), interrupt);
+            drop(end.send(None));
+        });
+        for reply in asked.into_iter().map_while(|reply| reply).filter(|_| context.global.as_of.is_none()) {
+            match status(context, &repository) {
+                Ok(health) => drop(reply.send(health)),
+                Err(failure) => output.warning(&format!("the status is not shown: {}", failure.message())),
+            }
+        }
+    });
+    served.map_err(failed)?;
+    if !interrupt.is_set() {
+        output.note("the link has expired");
+    }
+    if site.has_met_damage() {
+        return Err(Failure::new(ErrorKind::Damage, "some of what was read is damaged").hint(DAMAGE_HINT));
+    }
+    Ok(Outcome::Done)
+}
+
+/// The options that were typed to choose the repository. A share does not tell where that is.
+fn command_options(args: &Args, context: &Context) -> Result<String, Failure> {
+    let (mut words, choice) = (String::new(), context.repository(None)?);
+    if context.global.repo.is_some() && args.only.is_none() {
+        let place = directory_of(&choice.url).map_or(choice.url.into(), |path| absolute(&path));
+        words = format!(" --repo {}", quote::printed(choice.name.map_or(place, Into::into)));
+    }
+    words.extend(context.global.as_of.map(|time| format!(" --as-of {}", format::rfc3339(time))));
+    Ok(words)
+}
+
+fn expect_one_machine(site: &Site, Share { host, path }: &Share) -> Result<(), Failure> {
+    let machines = Vec::from_iter(site.catalogue().machines());
+    match machines.len() {
+        1 => Ok(()),
+        0 if site.has_met_damage() => {
+            Err(Failure::new(ErrorKind::Damage, format!("{path} of {host} cannot be read")).hint(DAMAGE_HINT))
+        }
+        0 => Err(Failure::usage(format!("no snapshot of {host} has a folder {path}")).hint(
+            "`lifeboat snapshots` lists hosts and sources; the path must not lead through a symbolic link",
+        )),
+        _ => Err(Failure::usage(format!("several machines are called {host}"))
+            .hint(format!("name one of them: {}", machines.join(", ")))),
+    }
+}
+
+fn announce(
+    args: &Args,
+    context: &Context,
+    access: &Access,
+    address: SocketAddr,
+    can_download: bool,
+) -> CommandResult {
+    let (link, expires) = (access.link(), access.expires());
+    let what = args
+        .only
+        .as_ref()
+        .map_or("all backups".into(), |share| format!("{} of {}", share.path, escape::text(&share.host)));
+    let end = expires.map_or("Ctrl-C".into(), format::timestamp);
+    if !can_download {
+        context.output.warning("this is a maintainer's key, which lists files; downloads need a restorer's");
+    }
+    if context.output.json {
+        let expires = expires.map(format::rfc3339);
+        return context
+            .output
+            .document(&object! { schema: "lifeboat.browse/1", link, address, expires, can_download });
+    }
+    context
+        .output
+        .note(&format!("listening on {address}; until {end}, whoever has this link can read {what}:"));
+    context.output.text(&format!("{link}\n"))
+}
+
+/// What `status --refresh` would say of this repository alone.
+fn status(context: &Context, repository: &Repository) -> Result<Health, Failure> {
+    let title = context.repository(None)?.title();
+    let (seen, _) = health::look(&repository.with_newest_keys()?, &title)?;
+    let mut knowledge = health::knowledge(context, false)?;
+    knowledge.seen = vec![seen];
+    knowledge.jobs.retain(|job| job.repository == title);
+    knowledge.policies.retain(|policy| policy.repository == title);
+    knowledge.wear.retain(|note| note.repository == title);
+    Ok(Health::new(&knowledge))
+}

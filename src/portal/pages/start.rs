@@ -1,0 +1,45 @@
+//! The first page: the status of the hosts, each with a link to its snapshots.
+
+use std::collections::BTreeMap;
+
+use crate::base::time::Timestamp;
+use crate::health::overview::hosts;
+use crate::health::page::summary;
+use crate::portal::pages::frame::{self, DAY_AND_MINUTE, calendar_href, link, local};
+use crate::portal::visit::{Page, Visit};
+use crate::text::format;
+use crate::text::html::escape;
+
+pub fn page(visit: &Visit<'_>) -> Page {
+    let mut saved: BTreeMap<&str, (u64, Timestamp)> = BTreeMap::new();
+    for shown in &visit.catalogue.shown {
+        let (count, newest) = saved.entry(&shown.host).or_default();
+        (*count, *newest) = (*count + 1, shown.snapshot.time);
+    }
+    let (mut body, mut heading) = (String::new(), "Hosts");
+    if let Some(health) = visit.site.health().filter(|health| !health.jobs.is_empty()) {
+        body = summary(&health, |host| {
+            if saved.contains_key(host) { link(&calendar_href(host), &escape(host)) } else { escape(host) }
+        });
+        for host in hosts(&health) {
+            saved.remove(host.name);
+        }
+        heading = "Hosts that are not watched";
+    }
+    let row = |(host, (count, newest)): (&&str, &(u64, Timestamp))| {
+        vec![
+            link(&calendar_href(host), &escape(host)),
+            format::counted(*count, "snapshot", "snapshots"),
+            local(*newest, DAY_AND_MINUTE),
+        ]
+    };
+    if visit.catalogue.shown.is_empty() {
+        body.push_str("<p>The repository has no snapshots yet.</p>");
+    } else if !saved.is_empty() {
+        body.push_str(&format!(
+            "<h2>{heading}</h2>{}",
+            frame::table(&["Host", "Kept", "Newest"], saved.iter().map(row))
+        ));
+    }
+    frame::whole(visit, "Backups: choose a host", "", &body)
+}

@@ -1,0 +1,149 @@
+//! A download is whole or visibly broken, whatever happens to the repository and whatever other clients do.
+
+use std::fs;
+use std::net::TcpStream;
+use std::path::PathBuf;
+
+use super::client::{LIMIT, Portal, at, backup, request, unpack};
+use crate::dice::Dice;
+use crate::program::NoSideFiles;
+use crate::skip;
+use crate::world::{World, noise, wait_for};
+
+/// A snapshot with a file that is larger than all buffers between the store and the client.
+pub struct Saved {
+    pub world: World,
+    pub bytes: Vec<u8>,
+    id: String,
+}
+
+impl Saved {
+    pub fn new() -> Self {
+        let (world, bytes) = (World::new(), noise(64 << 20, 1));
+        fs::create_dir(world.path("source")).unwrap();
+        fs::write(world.path("source/large"), &bytes).unwrap();
+        Self { id: backup(&world, &["source"]), world, bytes }
+    }
+
+    /// The file itself, or an archive of this `kind`.
+    pub fn href(&self, kind: &str) -> String {
+        match kind {
+            "" => at("download", &self.id, self.world.path("source/large")),
+            _ => format!("{}&as={kind}", at("download", &self.id, self.world.path("source"))),
+        }
+    }
+
+    fn packs(&self) -> Vec<PathBuf> {
+        self.world
+            .objects("packs")
+            .into_iter()
+            .filter(|pack| pack.metadata().unwrap().len() > 1 << 20)
+            .collect()
+    }
+}
+
+#[test]
+fn wherever_the_damage_is_no_download_looks_complete() {
+    let (_bare, mut saved, mut dice) = (NoSideFiles::begin(), Saved::new(), Dice::new(1));
+    for pack in saved.packs() {
+        let sound = fs::read(&pack).unwrap();
+        let mut bytes = sound.clone();
+        bytes[dice.roll(sound.len() as u64 * 3 / 4) as usize] ^= 1;
+        let put = |bytes| fs::remove_file(&pack).and_then(|()| fs::write(&pack, bytes)).unwrap();
+        put(bytes);
+        let mut portal = Portal::new(&saved.world, &[]);
+        for kind in ["", "tar", "zip"] {
+            let reply = portal.get(&saved.href(kind));
+            if reply.status == 500 {
+                assert!(reply.header("content-disposition").is_empty() && reply.text().contains("damaged"));
+                continue;
+            }
+            let Err(part) = reply.body() else { panic!("{kind:?} looks complete") };
+            match kind {
+                "" => assert!(saved.bytes.starts_with(&part)),
+                "zip" if !skip::are_there(&["unzip"]) => {}
+                _ => assert!(unpack(kind, &part).is_none(), "{kind}"),
+            }
+        }
+        portal.interrupt();
+        assert_eq!(
+            (portal.exit_status(), portal.log().matches("broken off").count()),
+            (Some(4), 3),
+            "{}",
+            portal.log()
+        );
+        put(sound);
+    }
+
+    // A repaired snapshot has zeros in place of what is lost.
+    fs::remove_file(&saved.packs()[0]).unwrap();
+    let repaired = saved.world.run(&["repair", "--snapshots"]);
+    let listed = saved.world.json(&["snapshots", "--json"]);
+    let ids = listed["snapshots"].as_array().unwrap().iter().map(|one| one["id"].as_str().unwrap());
+    saved.id = ids.into_iter().find(|id| *id != saved.id).unwrap_or_else(|| panic!("{repaired:?}")).into();
+    let portal = Portal::new(&saved.world, &[]);
+    for kind in ["", "tar", "zip"] {
+        assert_eq!(portal.get(&saved.href(kind)).status, 409);
+        assert!(
+            portal
+                .get(&(saved.href(kind) + "&anyway=1"))
+                .header("content-disposition")
+                .contains("\"INCOMPLETE-")
+        );
+    }
+}
+
+#[test]
+fn downloads_outlast_a_prune_and_a_new_key_but_not_the_end_of_the_command() {
+    let mut saved = Saved::new();
+    let (mut portal, forgotten, packs) = (Portal::new(&saved.world, &[]), saved.href(""), saved.packs());
+    saved.bytes.iter_mut().step_by(2 << 20).for_each(|byte| *byte ^= 1);
+    fs::write(saved.world.path("source/large"), &saved.bytes).unwrap();
+    saved.id = backup(&saved.world, &["source"]);
+    let [plain, tar] = ["", "tar"].map(|kind| portal.get(&saved.href(kind)));
+    saved.world.json(&["key", "rotate", "--json"]);
+    saved.world.json(&["forget", "--keep-last", "1", "--force", "--max-forget", "100%", "--json"]);
+    saved.world.json(&["prune", "--max-unused", "0%", "--json"]);
+    assert!(packs.iter().filter(|pack| !pack.exists()).count() * 2 > packs.len());
+    assert!(plain.body().as_ref() == Ok(&saved.bytes), "{}", portal.log());
+    assert!(
+        fs::read(unpack("tar", &tar.body().ok().unwrap()).unwrap().path().join("large")).unwrap()
+            == saved.bytes
+    );
+    wait_for("the forgotten snapshot to go", LIMIT, || portal.send("HEAD", &forgotten, "").status == 404);
+    let cut = portal.get(&saved.href("tar"));
+    portal.interrupt();
+    assert_eq!(portal.exit_status(), Some(0), "{}", portal.log());
+    assert!(cut.body().is_err());
+    let log = portal.log();
+    assert_eq!(
+        [": begun", ": sent ", ": broken off"].map(|what| log.matches(what).count()),
+        [3, 2, 1],
+        "{log}"
+    );
+}
+
+#[test]
+fn silent_and_stalled_clients_hold_up_nobody() {
+    let saved = Saved::new();
+    let portal = Portal::new(&saved.world, &["--memory-limit", "128M"]);
+    let patient = portal.get(&saved.href(""));
+    let _silent: Vec<_> = (0..200).map(|_| TcpStream::connect(&portal.address).unwrap()).collect();
+    assert_eq!(portal.get("").status, 200);
+    assert!(patient.body().as_ref() == Ok(&saved.bytes));
+    let begin = || {
+        let mut reply = None;
+        wait_for("a place", LIMIT, || reply.insert(portal.get(&saved.href(""))).status == 200);
+        reply.unwrap()
+    };
+    let stalled = begin();
+    assert!(begin().body().as_ref() == Ok(&saved.bytes));
+    assert!(stalled.body().is_err());
+    let old = format!(
+        "GET {}{} HTTP/1.0\r\nHost: localhost\r\nCookie: {}",
+        portal.base,
+        saved.href("tar"),
+        portal.cookie
+    );
+    assert_eq!(request(&portal.address, &old, "").status, 505);
+}
