@@ -193,7 +193,9 @@ fn status(context: &Context, repository: &Repository) -> Result<Health, Failure>
     let (seen, _) = health::look(&repository.with_newest_keys()?, &title)?;
     let mut knowledge = health::knowledge(context, false)?;
     knowledge.seen = vec![seen];
-    knowledge.jobs.retain(|job| job.repository == title);
+    // Of backups that were typed here, the repository knows better for which host they were.
+    let configured = &context.settings()?.job;
+    knowledge.jobs.retain(|job| job.repository == title && configured.contains_key(&job.name));
     knowledge.policies.retain(|policy| policy.repository == title);
     knowledge.wear.retain(|note| note.repository == title);
     Ok(Health::new(&knowledge))

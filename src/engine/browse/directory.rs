@@ -4,6 +4,7 @@
 //! `n` to the next line feed in a later chunk; part 0 begins with the tree. So a name is found by bisection,
 //! and two trees have the same lines where the same chunks meet.
 
+use std::cell::RefCell;
 use std::collections::HashSet;
 
 use bytes::Bytes;
@@ -14,7 +15,7 @@ use crate::browse::error::BrowseError;
 use crate::browse::reading::{Reading, at};
 use crate::repo::read::ReadError;
 use crate::repo::tree::{
-    ChunkList, Entry, LeftOut, TreeError, decode_entry, decode_left_out, entry_lines, plain_file_name,
+    ChunkList, Entry, Glance, LeftOut, TreeError, decode_entry, decode_left_out, entry_lines,
 };
 
 /// In a directory of up to this many chunks, all names are candidates for one that was mistyped.
@@ -37,12 +38,14 @@ pub struct Directory<'r> {
     /// For errors.
     path: Vec<u8>,
     ids: Vec<ChunkId>,
+    /// Each chunk belongs to two parts, and is verified once.
+    last_chunk: RefCell<Option<(usize, Bytes)>>,
 }
 
 impl<'r> Directory<'r> {
     pub fn open(reading: &Reading<'r>, path: &[u8], list: &ChunkList) -> Result<Self, BrowseError> {
         let ids = reading.repository.resolve(list).map_err(|source| at(path, source))?;
-        Ok(Self { reading: *reading, path: path.to_vec(), ids })
+        Ok(Self { reading: *reading, path: path.to_vec(), ids, last_chunk: RefCell::default() })
     }
 
     pub fn left_out(&self) -> Result<LeftOut, BrowseError> {
@@ -50,14 +53,17 @@ impl<'r> Directory<'r> {
     }
 
     pub fn find(&self, name: &[u8]) -> Result<Option<Entry>, BrowseError> {
-        Ok(self.part(self.part_of(name)?, &|file| file == name)?.into_iter().find(|entry| entry.name == name))
+        Ok(self
+            .part(self.part_of(name)?, &mut |file| file.name == name)?
+            .into_iter()
+            .find(|entry| entry.name == name))
     }
 
     /// The entry `name`, or else entries that may have been meant.
     pub fn around(self, name: &[u8]) -> Result<Vec<Entry>, BrowseError> {
         match self.find(name)? {
             Some(entry) => Ok(vec![entry]),
-            None if self.ids.len() > SMALL_CHUNKS_MAX => self.part(self.part_of(name)?, &|_| true),
+            None if self.ids.len() > SMALL_CHUNKS_MAX => self.part(self.part_of(name)?, &mut |_| true),
             None => self.entries().collect(|_| true),
         }
     }
@@ -66,7 +72,7 @@ impl<'r> Directory<'r> {
     pub fn from(&self, name: &[u8], count: usize) -> Result<Vec<Entry>, BrowseError> {
         let (mut parts, mut found) = (self.part_of(name)?..self.ids.len(), Vec::new());
         while let Some(part) = parts.next().filter(|_| found.len() < count) {
-            found.extend(self.part(part, &|_| true)?.into_iter().filter(|entry| *entry.name >= *name));
+            found.extend(self.part(part, &mut |_| true)?.into_iter().filter(|entry| *entry.name >= *name));
         }
         found.truncate(count);
         Ok(found)
@@ -76,13 +82,16 @@ impl<'r> Directory<'r> {
     pub fn before(&self, name: &[u8], count: usize) -> Result<Vec<Entry>, BrowseError> {
         let (mut parts, mut found) = (0..=self.part_of(name)?, Vec::new());
         while let Some(part) = parts.next_back().filter(|_| found.len() < count) {
-            found.extend(self.part(part, &|_| true)?.into_iter().rev().filter(|entry| *entry.name < *name));
+            found.extend(
+                self.part(part, &mut |_| true)?.into_iter().rev().filter(|entry| *entry.name < *name),
+            );
         }
         found.truncate(count);
         Ok(found)
     }
 
     pub fn entries(self) -> Entries<'r> {
+        self.reading.repository.fetch_trees_ahead(&self.ids);
         Entries { directory: self, due: 0, unread: 0, ready: Vec::new().into_iter(), last_name: Vec::new() }
     }
 
@@ -117,10 +126,14 @@ impl<'r> Directory<'r> {
         Ok(first.transpose().map_err(|error| self.damaged(error))?.map(|entry| entry.name))
     }
 
-    /// The entries of `part`, perhaps without the regular files whose names are not `wanted`.
-    fn part(&self, part: usize, wanted: &dyn Fn(&[u8]) -> bool) -> Result<Vec<Entry>, BrowseError> {
+    /// The entries of `part`, perhaps without the regular files that are not `wanted`.
+    fn part(
+        &self,
+        part: usize,
+        wanted: &mut dyn FnMut(Glance<'_>) -> bool,
+    ) -> Result<Vec<Entry>, BrowseError> {
         let (text, mut entries) = (self.text(part)?, Vec::<Entry>::new());
-        for (number, line) in entry_lines(&text).filter(|(_, line)| plain_file_name(line).is_none_or(wanted))
+        for (number, line) in entry_lines(&text).filter(|(_, line)| Glance::at(line).is_none_or(&mut *wanted))
         {
             let entry = decode_entry(line, number).map_err(|error| self.damaged(error))?;
             self.expect_order(entries.last().map_or(&[], |last| &last.name), &entry, number)?;
@@ -150,7 +163,16 @@ impl<'r> Directory<'r> {
     fn chunk(&self, index: usize) -> Result<Bytes, BrowseError> {
         self.reading.check()?;
         let Some(id) = self.ids.get(index) else { return Ok(Bytes::new()) };
-        self.reading.repository.read_chunk(ChunkKind::Meta, id).map_err(|source| at(&self.path, source))
+        let chunk = match self.last_chunk.take() {
+            Some((last, chunk)) if last == index => chunk,
+            _ => self
+                .reading
+                .repository
+                .read_chunk(ChunkKind::Meta, id)
+                .map_err(|source| at(&self.path, source))?,
+        };
+        self.last_chunk.replace(Some((index, chunk.clone())));
+        Ok(chunk)
     }
 
     fn expect_order(&self, before: &[u8], entry: &Entry, line: usize) -> Result<(), BrowseError> {
@@ -190,8 +212,8 @@ impl Entries<'_> {
         self.due += 1;
     }
 
-    /// Regular files whose names are not `wanted` may be left out.
-    pub fn read_part(&mut self, wanted: &dyn Fn(&[u8]) -> bool) -> Result<(), BrowseError> {
+    /// Regular files that are not `wanted` may be left out.
+    pub fn read_part(&mut self, wanted: &mut dyn FnMut(Glance<'_>) -> bool) -> Result<(), BrowseError> {
         let mut part = self.due;
         // A line that is longer than a chunk has begun in a part that was skipped.
         while part > self.unread && line_len(&self.directory.chunk(part)?).is_none() {
@@ -215,7 +237,7 @@ impl Entries<'_> {
         let mut all = Vec::new();
         while let Some(joint) = self.due() {
             if is_wanted(joint) {
-                self.read_part(&|_| true)?;
+                self.read_part(&mut |_| true)?;
                 all.extend(&mut self.ready);
             } else {
                 self.skip_part();

@@ -22,7 +22,7 @@ use crate::browse::row::Row;
 use crate::browse::walk::{Step, Unreadable, Visitor, look_up, walk};
 use crate::filter::look_alikes;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::tree::{Entry, EntryKind};
+use crate::repo::tree::{Entry, EntryKind, Glance};
 
 const FIND_SCHEMA: &str = "lifeboat.find/1";
 /// Maximum number of trees remembered as having no matches (16 bytes each).
@@ -157,7 +157,7 @@ pub fn find(
             unreadable: Unreadable::default(),
         },
     };
-    for snapshot in snapshots {
+    for snapshot in reading.with_roots_ahead(snapshots) {
         reading.monitor.event(Event::Current(&snapshot.id.short()));
         search.snapshot = snapshot.id.to_string();
         search.open.clear();
@@ -224,12 +224,12 @@ impl Visitor for Search<'_> {
         !self.matcher.options.skips_repeats || self.parts.insert(joint.at(path))
     }
 
-    fn wants_file(&self, name: &[u8]) -> bool {
+    fn wants_file(&mut self, file: Glance<'_>) -> bool {
         let Matcher { options, names, has_patterns, .. } = self.matcher;
         !options.skips_repeats
             || self.path_depends
             || !has_patterns
-            || names.is_match(OsStr::from_bytes(name))
+            || names.is_match(OsStr::from_bytes(file.name))
     }
 
     fn leave(&mut self, path: &[u8], directory: &Entry) {

@@ -17,7 +17,7 @@ use crate::browse::reading::{Reading, root_of};
 use crate::browse::walk::{Step, Unreadable, Visitor, walk};
 use crate::index::rows::filter_key;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::tree::{Entry, EntryKind};
+use crate::repo::tree::{Entry, EntryKind, Glance};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Added {
@@ -49,7 +49,7 @@ pub fn growth(
     let (trees, chunks, snapshot, growth) = Default::default();
     let mut count = Count { reading, trees, chunks, snapshot, is_chosen: false, growth };
     let end = all.iter().rposition(|snapshot| chosen.contains(&snapshot.id)).map_or(0, |last| last + 1);
-    for snapshot in &all[..end] {
+    for snapshot in reading.with_roots_ahead(&all[..end]) {
         (count.snapshot, count.is_chosen) = (snapshot.id.short(), chosen.contains(&snapshot.id));
         reading.monitor.event(Event::Current(&count.snapshot));
         let before = count.total_bytes();
@@ -115,6 +115,14 @@ impl Visitor for Count<'_, '_> {
 
     fn wants_part(&mut self, _path: &[u8], joint: Joint) -> bool {
         self.trees.insert(joint)
+    }
+
+    fn wants_file(&mut self, file: Glance<'_>) -> bool {
+        let Some(key) = file.only_chunk().map(|id| filter_key(&id.0)) else { return true };
+        if !self.is_chosen {
+            self.chunks.insert(key);
+        }
+        !self.chunks.contains(&key)
     }
 
     fn unreadable(&mut self, error: BrowseError) -> Result<(), BrowseError> {

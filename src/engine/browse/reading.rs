@@ -10,6 +10,8 @@ use crate::repo::snapshot::{Snapshot, SnapshotError};
 use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, Entry};
 
+const ROOTS_AHEAD: usize = 32;
+
 #[derive(Clone, Copy)]
 pub struct Reading<'a> {
     pub repository: &'a IndexedRepository,
@@ -28,6 +30,15 @@ impl Reading<'_> {
     pub fn tree(&self, path: &[u8], list: &ChunkList) -> Result<Vec<Entry>, BrowseError> {
         self.check()?;
         self.repository.read_tree(list).map_err(|source| at(path, source))
+    }
+
+    /// `snapshots` in order. The packs of their roots, which have their other new trees too, are fetched ahead.
+    pub fn with_roots_ahead<'s>(&self, snapshots: &'s [Snapshot]) -> impl Iterator<Item = &'s Snapshot> {
+        snapshots.chunks(ROOTS_AHEAD).flat_map(|some| {
+            let roots: Vec<ChunkId> = some.iter().filter_map(|one| one.root.read()?.ids.pop()).collect();
+            self.repository.fetch_trees_ahead(&roots);
+            some
+        })
     }
 
     /// Calls `take` for each id in `list`, in order. An indirect list is read one chunk at a time.

@@ -9,7 +9,7 @@ use crate::browse::error::BrowseError;
 use crate::browse::path::{SnapPath, push};
 use crate::browse::reading::Reading;
 use crate::repo::tree::lookup::{self, LookupError, Missing, instead, show};
-use crate::repo::tree::{ChunkList, Entry, EntryKind};
+use crate::repo::tree::{ChunkList, Entry, EntryKind, Glance};
 
 /// How the walk continues after an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,8 +31,8 @@ pub trait Visitor {
         true
     }
 
-    /// False if a regular file of this name may be skipped.
-    fn wants_file(&self, _name: &[u8]) -> bool {
+    /// False if this file may be skipped. It is asked before any entry of its part is passed.
+    fn wants_file(&mut self, _file: Glance<'_>) -> bool {
         true
     }
 
@@ -244,7 +244,7 @@ fn next(
 ) -> Result<Option<Entry>, BrowseError> {
     while let Some(joint) = entries.due() {
         if visitor.wants_part(path, joint) {
-            entries.read_part(&|name| visitor.wants_file(name))?;
+            entries.read_part(&mut |file| visitor.wants_file(file))?;
         } else {
             entries.skip_part();
         }

@@ -257,11 +257,28 @@ pub fn entry_lines(tree: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     (1..).zip(lines).skip(usize::from(tree.starts_with(left_out::MARK)))
 }
 
-/// The name in `line`, if that is a regular file's and needs no decoding.
-pub fn plain_file_name(line: &[u8]) -> Option<&[u8]> {
-    let rest = line.strip_prefix(br#"{"name":""#)?;
-    let (name, rest) = rest.split_at(rest.iter().position(|byte| matches!(byte, b'"' | b'\\'))?);
-    rest.starts_with(br#"","type":"file""#).then_some(name)
+/// What the line of a regular file tells without being decoded.
+#[derive(Clone, Copy)]
+pub struct Glance<'a> {
+    pub name: &'a [u8],
+    rest: &'a [u8],
+}
+
+impl<'a> Glance<'a> {
+    /// `None` for other kinds of entry, and for names with escapes.
+    pub fn at(line: &'a [u8]) -> Option<Self> {
+        let rest = line.strip_prefix(br#"{"name":""#)?;
+        let (name, rest) = rest.split_at(rest.iter().position(|byte| matches!(byte, b'"' | b'\\'))?);
+        rest.starts_with(br#"","type":"file""#).then_some(Self { name, rest })
+    }
+
+    /// The chunk of a file that has just one, and no fault.
+    pub fn only_chunk(self) -> Option<ChunkId> {
+        let (before, text) = self.rest.strip_suffix(b"\"]}\n")?.split_last_chunk::<43>()?;
+        let mut id = [0; 32];
+        (before.ends_with(br#","chunks":[""#) && BASE64.decode_slice(text, &mut id) == Ok(32))
+            .then_some(ChunkId(id))
+    }
 }
 
 /// What the tree that begins with `start` lacks.

@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 
 use crate::base::budget::Budget;
-use crate::base::ids::{ChunkKind, PackName};
+use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
 use crate::crypto::sealed::{SEALED_HEADER_MAX, expected_sealed_range};
 use crate::index::rows::PackRow;
@@ -23,6 +23,7 @@ use crate::repo::read::{IndexedRepository, ReadError, pack_error};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
+use crate::sys::parallel;
 use crate::sys::process::beside;
 
 /// Maximum gap between a pack's header and its first range for both to be fetched in one request.
@@ -95,6 +96,23 @@ impl IndexedRepository {
     /// Announces that all trees of a snapshot will be read: packs of trees are fetched whole if they fit.
     pub fn expect_all_trees(&self) {
         self.ahead.wants_all.store(true, Ordering::Relaxed);
+    }
+
+    /// Opens the packs of these chunks of trees all at once, if the store is remote. In a long history, the parts
+    /// of one directory lie in the packs of many backups.
+    pub fn fetch_trees_ahead(&self, ids: &[ChunkId]) {
+        if ids.len() < 2 || !self.is_distant() {
+            return;
+        }
+        let places = ids.iter().filter_map(|id| Some(self.index().find(ChunkKind::Meta, id).ok()??.place));
+        let mut places: Vec<_> = places.filter(|place| !self.knows_header(&place.pack)).collect();
+        places.sort_by_key(|place| (place.pack, place.block_offset));
+        places.dedup_by_key(|place| place.pack);
+        places.truncate(HEADERS_AT_ONCE.min(Budget::of_process().ahead_bytes() / HEADER_GAP_BYTES as usize));
+        // The read that needs a chunk reports what is wrong with it.
+        parallel::map(self.repository().client().at_once(places.len()), &places, |place| {
+            drop(self.read_block(place))
+        });
     }
 
     /// Frees what was kept for reading trees. Packs that were read ahead stay if memory allows, because
