@@ -79,8 +79,8 @@ def prepare(tool: Lifeboat, part: str, mebibytes: int) -> None:
     tool.run("init", "--recipient", subprocess.check_output(["age-keygen", "-y", identity], text=True).strip())
     if part == "download":
         with open(source / "data", "wb") as out:
-            for _ in range(mebibytes):
-                out.write(generator.randbytes(1 << 19) + generator.randbytes(1 << 18).hex().encode())
+            pieces = (generator.randbytes(1 << 19) + generator.randbytes(1 << 18).hex().encode() for _ in range(mebibytes))
+            out.writelines(pieces)
         tool.run("backup", source)
     else:
         for day in range(DAYS):

@@ -34,7 +34,7 @@ pub(super) struct Shown {
     /// For `browse`. Pages take only its id and its time.
     pub snapshot: Snapshot,
     pub host: String,
-    /// Its job or its sources; empty in a share.
+    /// Its job or its sources; in a share, only whether it has all of that.
     pub label: String,
     pub sources: Vec<SnapPath>,
     /// Sources and disks that the backup could not reach.
@@ -78,16 +78,12 @@ impl Shown {
         shown.snapshot.root = RootChunks::spell(&folder.chunks);
         let inside =
             |path: &SnapPath| path.below(&share.path).or(share.path.below(path).map(|_| SnapPath::default()));
-        let [sources, missing] =
+        let [sources, missing]: [Vec<SnapPath>; 2] =
             [&shown.sources, &shown.missing].map(|paths| paths.iter().filter_map(inside).collect());
-        Ok(Some(Self {
-            label: String::new(),
-            sources,
-            missing,
-            fault: folder.fault,
-            is_partial: false,
-            ..shown
-        }))
+        shown.snapshot.sources = sources.iter().map(SnapPath::to_string).collect();
+        let is_all = sources.is_empty() || sources.iter().any(SnapPath::is_root);
+        let label = if is_all { "" } else { "only a part of the shared folder" }.into();
+        Ok(Some(Self { label, sources, missing, fault: folder.fault, is_partial: false, ..shown }))
     }
 
     /// True if the backup was to save all of `path`.

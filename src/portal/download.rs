@@ -20,6 +20,8 @@ use crate::text::{escape, format};
 
 /// Well above the rows of a page.
 const CHOSEN_MAX: usize = 1000;
+/// Leaves room for what we add, and for the suffix that a browser gives a file while it arrives.
+const NAME_MAX_BYTES: usize = 210;
 
 pub struct Download {
     pub file_name: String,
@@ -40,7 +42,7 @@ impl Download {
         if !visit.can_download() {
             return Err(Refusal::Told(StatusCode::FORBIDDEN, NO_CONTENTS));
         }
-        let (name, kind) = (portable_name(&visit.name_of(&spot)), visit.query.text("as"));
+        let (name, kind) = (portable_name(&visit.name_of(&spot), NAME_MAX_BYTES), visit.query.text("as"));
         let (contents, gaps) = match kind {
             "" => file(visit, &spot)?,
             "zip" => archive(visit, &spot, Format::Zip)?,
@@ -102,7 +104,7 @@ fn archive(visit: &Visit<'_>, spot: &Spot<'_>, format: Format) -> Result<(Conten
     let find = |name: &&[u8]| directory.find(name)?.ok_or(Refusal::NotFound);
     let entries = (!names.is_empty()).then(|| names.iter().map(find).collect()).transpose()?;
     let selection = Selection { tree, entries };
-    let mut gaps = selection.survey(&visit.reading, format)?;
+    let mut gaps = selection.survey(&visit.reading, &spot.shown.snapshot, format)?;
     if names.is_empty() {
         gaps_at(visit, spot, fault.as_deref(), &mut gaps);
     }

@@ -20,6 +20,7 @@ use crate::browse::reading::Reading;
 use crate::browse::stream::{self, Feeder, Output};
 use crate::browse::tar_header::{end_blocks, member_header, padding_len};
 use crate::browse::walk::{Step, Visitor, walk_below};
+use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::lookup::show;
 use crate::repo::tree::sqlite::main_of;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
@@ -28,6 +29,7 @@ pub use self::zipping::portable_name;
 
 /// The most gaps that a survey names; all are counted.
 const NAMED_MAX: usize = 100;
+pub const SAVED_IN_PART: &str = "this backup was not set up to save all of it";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
@@ -54,19 +56,28 @@ impl Gaps {
     pub fn add(&mut self, path: &[u8], why: &str) {
         self.count += 1;
         if self.named.len() < NAMED_MAX {
-            self.named.push((show(path.strip_prefix(b"/").unwrap_or(path)), why.to_owned()));
+            let name = if path.is_empty() {
+                "This folder".into()
+            } else {
+                show(path.strip_prefix(b"/").unwrap_or(path))
+            };
+            self.named.push((name, why.to_owned()));
         }
     }
 
-    /// Adds the entries that the backup could not read in the directory `path`.
-    pub fn add_unread(
+    /// Adds what the directory `path` of `snapshot` lacks, except for what was excluded by a rule.
+    pub fn add_left_out(
         &mut self,
-        reading: &Reading<'_>,
+        directory: &Directory<'_>,
         path: &[u8],
-        tree: &ChunkList,
+        snapshot: &Snapshot,
     ) -> Result<(), BrowseError> {
-        for name in Directory::open(reading, path, tree)?.left_out()?.unread {
-            self.add(&[path, b"/", &name].concat(), "the backup could not read it");
+        let left_out = directory.left_out()?;
+        for name in &left_out.unread {
+            self.add(&[path, b"/", name].concat(), "the backup could not read it");
+        }
+        if left_out.rest && snapshot.knows_left_out() && directory.find(b"CACHEDIR.TAG")?.is_none() {
+            self.add(path, SAVED_IN_PART);
         }
         Ok(())
     }
@@ -74,10 +85,15 @@ impl Gaps {
 
 impl Selection {
     /// Reads all trees, and no contents but the first bytes of SQLite's logs.
-    pub fn survey(&self, reading: &Reading<'_>, format: Format) -> Result<Gaps, BrowseError> {
+    pub fn survey(
+        &self,
+        reading: &Reading<'_>,
+        snapshot: &Snapshot,
+        format: Format,
+    ) -> Result<Gaps, BrowseError> {
         let mut gaps = Gaps::default();
         if self.entries.is_none() {
-            gaps.add_unread(reading, b"", &self.tree)?;
+            gaps.add_left_out(&Directory::open(reading, b"", &self.tree)?, b"", snapshot)?;
         }
         let chosen = || self.entries.iter().flatten();
         for file in chosen().filter(|one| one.kind == EntryKind::File && one.fault.is_none()) {
@@ -90,7 +106,7 @@ impl Selection {
         self.walk(reading, &mut |path: &[u8], entry: &mut Entry| {
             entry.fault.iter().for_each(|why| gaps.add(path, why));
             if entry.kind == EntryKind::Dir {
-                gaps.add_unread(reading, path, &entry.chunks)?;
+                gaps.add_left_out(&Directory::open(reading, path, &entry.chunks)?, path, snapshot)?;
             }
             // A socket is of no use without its program, which makes it again.
             if format == Format::Zip && !zipping::holds(entry) && entry.kind != EntryKind::Socket {

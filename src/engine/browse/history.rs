@@ -4,6 +4,9 @@
 //! nothing about it, so only one that had it can show that it is gone.
 
 use std::collections::{BTreeMap, HashSet};
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::Path;
 
 use serde::Serialize;
 
@@ -112,12 +115,17 @@ fn find(
         let directory = lookup::look_up(&root, above, |above, list| reading.tree(above, list));
         directory.is_ok_and(|found| found.entry.is_some_and(|entry| entry.fault.is_some()))
     };
+    let is_in_source = || {
+        snapshot.source_paths().iter().any(|source| Path::new(OsStr::from_bytes(above)).starts_with(source))
+    };
     Ok(Err(if left_out.names.iter().any(|one| one == name) {
         Change::Excluded
     } else if left_out.unread.iter().any(|one| one == name)
         || snapshot.faults > 0 && left_out.unread.is_empty() && has_fault()
     {
         Change::Unreadable
+    } else if left_out.rest && snapshot.knows_left_out() && is_in_source() {
+        Change::Excluded
     } else {
         Change::Gone
     }))

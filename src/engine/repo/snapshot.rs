@@ -136,6 +136,11 @@ impl Snapshot {
         self.sources.iter().map(|shown| from_shown(shown)).collect()
     }
 
+    /// False for an import: not knowing what was excluded, it marks every directory as saved in part.
+    pub fn knows_left_out(&self) -> bool {
+        self.imported.is_none()
+    }
+
     /// The paths of `missing`, which the record holds in escaped form.
     pub fn missing_paths(&self) -> Vec<PathBuf> {
         self.missing.iter().map(|shown| from_shown(shown)).collect()

@@ -27,8 +27,9 @@ pub fn page<'a>(visit: &Visit<'a>, host: &'a str) -> Result<Page, Refusal> {
         Some(spot) => (visit.catalogue.line(spot.shown, &spot.path), spot.href("calendar")),
         None => (visit.catalogue.of_host(host).collect(), calendar_href(host)),
     };
-    let newest = Spot { shown: all.last().ok_or(Refusal::NotFound)?, path: SnapPath::default() };
-    let here = spot.clone().unwrap_or(newest);
+    let path = SnapPath::default();
+    let newest = all.iter().rfind(|one| one.covers(&path)).or(all.last()).ok_or(Refusal::NotFound)?;
+    let here = spot.clone().unwrap_or(Spot { shown: newest, path });
     let mut calendar = Calendar { days: BTreeMap::new(), spot, href };
     for shown in &all {
         let time = Local.timestamp_opt(shown.snapshot.time.seconds, 0).single().unwrap_or_default();

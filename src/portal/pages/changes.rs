@@ -7,9 +7,15 @@ use crate::browse::path::SnapPath;
 use crate::browse::row::decode_path;
 use crate::portal::pages::frame::{self, DAY_AND_MINUTE, ROWS_MAX, link, local};
 use crate::portal::visit::{Occupant, Page, Refusal, Spot, Visit};
-use crate::repo::tree::EntryKind;
+use crate::repo::tree::{EntryKind, LeftOut};
 use crate::text::figure::note;
 use crate::text::format;
+
+struct Listed {
+    path: SnapPath,
+    change: Change,
+    is_unsaved: bool,
+}
 
 pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
     let new = visit.spot()?;
@@ -19,9 +25,17 @@ pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
     };
     let skip: usize = visit.query.text("skip").parse().unwrap_or(0);
     let (mut count, mut changes) = (0, Vec::new());
-    let mut see = |change| {
-        changes.extend((count >= skip && changes.len() < ROWS_MAX).then_some(change));
-        count += 1;
+    let (mut unsaved, mut folder) = (0, None);
+    let mut see = |change: Change| {
+        let path = SnapPath::parse(&decode_path(&change.path, change.path_base64.as_deref()))?;
+        let is_unsaved =
+            change.change == ChangeKind::Removed && is_left_out(visit, &new.at(path.clone()), &mut folder)?;
+        changes.extend((count >= skip && changes.len() < ROWS_MAX).then_some(Listed {
+            path,
+            change,
+            is_unsaved,
+        }));
+        (count, unsaved) = (count + 1, unsaved + u64::from(is_unsaved));
         Ok(())
     };
     let options = DiffOptions { contents_only: true, is_brief: true };
@@ -41,7 +55,8 @@ pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
     let counts = [
         ("good", summary.added, "added"),
         ("dim", summary.modified + summary.type_changed, "changed"),
-        ("bad", summary.removed, "removed"),
+        ("bad", summary.removed - unsaved, "removed"),
+        ("warn", unsaved, "not saved"),
     ];
     let number = |(class, value, word)| {
         format!(
@@ -50,12 +65,12 @@ pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
             frame::bar(class, value, count as u64)
         )
     };
-    let most = changes.iter().filter_map(|one| one.new_bytes.or(one.old_bytes)).max().unwrap_or(0);
-    let rows =
-        changes.iter().map(|change| row(visit, [&old, &new], change, most)).collect::<Result<Vec<_>, _>>()?;
+    let most =
+        changes.iter().filter_map(|one| one.change.new_bytes.or(one.change.old_bytes)).max().unwrap_or(0);
+    let rows = changes.into_iter().map(|listed| row(visit, [&old, &new], listed, most));
     let at = |skip: usize| format!("{}&amp;skip={skip}", new.href("changes"));
     show(&format!(
-        "<p>Since {}:</p>{}<div class=\"numbers three\">{}</div>{}{}{}",
+        "<p>Since {}:</p>{}<div class=\"numbers\">{}</div>{}{}{}",
         link(&old.href("folder"), &local(old.shown.snapshot.time, DAY_AND_MINUTE)),
         frame::read_past(visit, &summary.unreadable),
         counts.map(number).concat(),
@@ -73,15 +88,12 @@ pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
 fn row(
     visit: &Visit<'_>,
     [old, new]: [&Spot<'_>; 2],
-    change: &Change,
+    Listed { path, change, is_unsaved }: Listed,
     most: u64,
-) -> Result<Vec<String>, BrowseError> {
-    let path = SnapPath::parse(&decode_path(&change.path, change.path_base64.as_deref()))?;
+) -> Vec<String> {
     let (class, word, spot) = match change.change {
         ChangeKind::Added => ("good", "added", new.at(path)),
-        ChangeKind::Removed if is_left_out(visit, &new.at(path.clone()))? => {
-            ("warn", "not saved", old.at(path))
-        }
+        ChangeKind::Removed if is_unsaved => ("warn", "not saved", old.at(path)),
         ChangeKind::Removed => ("bad", "removed", old.at(path)),
         ChangeKind::Modified | ChangeKind::Type | ChangeKind::Metadata => ("dim", "changed", new.at(path)),
     };
@@ -95,19 +107,26 @@ fn row(
         [change.old_bytes, change.new_bytes].into_iter().flatten().map(format::size).collect();
     let bar = change.new_bytes.or(change.old_bytes).map(|bytes| frame::bar(class, bytes, most));
     let action = (kind == Some(EntryKind::File)).then(|| frame::download_link(visit, &spot));
-    Ok(vec![
+    vec![
         format!("<span class=\"tag {class}\">{word}</span> {title}"),
         sizes.join(" → "),
         bar.unwrap_or_default(),
         action.unwrap_or_default(),
-    ])
+    ]
 }
 
-/// True if what the snapshot lacks at `spot` may well have been on the host.
-fn is_left_out(visit: &Visit<'_>, spot: &Spot<'_>) -> Result<bool, BrowseError> {
+/// True if what the snapshot lacks at `spot` may well have been on the host. `last` keeps one folder's record.
+fn is_left_out(
+    visit: &Visit<'_>,
+    spot: &Spot<'_>,
+    last: &mut Option<(SnapPath, LeftOut)>,
+) -> Result<bool, BrowseError> {
     let above = spot.at(spot.path.parent());
-    let Occupant::Folder { tree, .. } = visit.occupant(&above)? else { return Ok(false) };
-    Ok(Directory::open(&visit.reading, &above.path.to_bytes(), &tree)?
-        .left_out()?
-        .covers(&visit.name_of(spot)))
+    if last.as_ref().is_none_or(|(path, _)| *path != above.path) {
+        let Occupant::Folder { tree, .. } = visit.occupant(&above)? else { return Ok(false) };
+        let mut left_out = Directory::open(&visit.reading, &above.path.to_bytes(), &tree)?.left_out()?;
+        left_out.rest &= spot.shown.snapshot.knows_left_out();
+        *last = Some((above.path, left_out));
+    }
+    Ok(last.as_ref().is_some_and(|(_, left_out)| left_out.covers(&visit.name_of(spot))))
 }

@@ -48,7 +48,7 @@ pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
     visit.site.count_sizes(&entries);
     let mut gaps = Gaps::default();
     frame::gaps_at(visit, &spot, fault.as_deref(), &mut gaps);
-    gaps.add_unread(&visit.reading, b"", &tree)?;
+    gaps.add_left_out(&directory, b"", &spot.shown.snapshot)?;
     let mut body = frame::list_gaps(&gaps) + &listing(visit, &spot, &entries);
     if !is_whole {
         body.push_str(&format!(
@@ -62,8 +62,6 @@ pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
         let names: Vec<String> =
             left_out.names.iter().take(ROWS_MAX).map(|one| text::escape::bytes(one)).collect();
         body.push_str(&note(&format!("Excluded from the backup: {}", names.join(", "))));
-    } else if left_out.rest {
-        body.push_str(&note("The backup was not meant to save all of this folder."));
     }
     Ok(frame::of_spot(visit, &spot, "folder", &body))
 }
@@ -123,8 +121,22 @@ fn row(visit: &Visit<'_>, folder: &Spot<'_>, entry: &Entry) -> Vec<String> {
     let tick = visit
         .can_download()
         .then(|| format!("<input type=\"checkbox\" {} aria-label=\"{label}\">", field("name", &entry.name)));
-    let state = if entry.fault.is_some() { " <span class=\"tag warn\">incomplete</span>" } else { "" };
+    let state = match entry.fault {
+        Some(_) => " <span class=\"tag warn\">incomplete</span>",
+        None if only_looks_empty(visit, folder, entry) => " <span class=\"tag warn\">not saved</span>",
+        None => "",
+    };
     vec![format!("{}{title}{state}", tick.unwrap_or_default()), size, local(entry.mtime, MINUTE), action]
+}
+
+/// True for a mount point that the backup did not enter.
+fn only_looks_empty(visit: &Visit<'_>, folder: &Spot<'_>, entry: &Entry) -> bool {
+    let read = || visit.reading.repository.read_directory(&entry.chunks);
+    entry.kind == EntryKind::Dir
+        && folder.shown.snapshot.knows_left_out()
+        && visit.site.sizes.known(entry) == Some(0)
+        && !entry.chunks.indirect
+        && read().is_ok_and(|(entries, left_out)| entries.is_empty() && left_out.rest)
 }
 
 /// Where on the site a link in `folder` points.

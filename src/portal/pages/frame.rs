@@ -8,7 +8,7 @@ use hyper::StatusCode;
 
 use crate::base::hex::percent_encode;
 use crate::base::time::Timestamp;
-use crate::browse::archive::Gaps;
+use crate::browse::archive::{Gaps, SAVED_IN_PART};
 use crate::browse::path::SnapPath;
 use crate::browse::walk::Unreadable;
 use crate::portal::query::hidden;
@@ -72,6 +72,10 @@ pub fn read_past(visit: &Visit<'_>, unreadable: &Unreadable) -> String {
 /// Adds what the folder at `spot` lacks although its tree does not say so.
 pub fn gaps_at(visit: &Visit<'_>, spot: &Spot<'_>, fault: Option<&str>, gaps: &mut Gaps) {
     fault.iter().for_each(|why| gaps.add(&visit.name_of(spot), why));
+    let is_above_source = || spot.shown.sources.iter().any(|source| source.below(&spot.path).is_some());
+    if !spot.shown.snapshot.knows_left_out() && !spot.shown.covers(&spot.path) && is_above_source() {
+        gaps.add(&visit.name_of(spot), SAVED_IN_PART);
+    }
     for missing in spot.shown.missing.iter().filter(|path| path.below(&spot.path).is_some()) {
         gaps.add(&visit.site.on_host(missing).to_bytes(), "the backup could not reach it");
     }
@@ -199,7 +203,7 @@ pub fn command(visit: &Visit<'_>, spot: &Spot<'_>) -> String {
         visit.site.options.command_options
     );
     format!(
-        "<h2>Restore {words}</h2><p>On {}, this brings back {} as it was on {}, and replaces files that have changed since:</p><pre>{}</pre>\n",
+        "<h2>Restore {words}</h2><p>On {}, this brings back what was saved of {} on {}, and replaces files that have changed since:</p><pre>{}</pre>\n",
         escape(&spot.shown.host),
         name(&path.to_bytes()),
         local(spot.shown.snapshot.time, DAY_AND_MINUTE),

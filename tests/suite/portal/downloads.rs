@@ -1,14 +1,16 @@
 //! A download is whole or visibly broken, whatever happens to the repository and whatever other clients do.
 
+use std::ffi::OsStr;
 use std::fs;
 use std::net::TcpStream;
+use std::os::unix::ffi::OsStrExt as _;
 use std::path::PathBuf;
 
 use super::client::{LIMIT, Portal, at, backup, request, unpack};
 use crate::dice::Dice;
 use crate::program::NoSideFiles;
 use crate::skip;
-use crate::world::{World, noise, wait_for};
+use crate::world::{World, files_below, noise, wait_for};
 
 /// A snapshot with a file that is larger than all buffers between the store and the client.
 pub struct Saved {
@@ -146,4 +148,47 @@ fn silent_and_stalled_clients_hold_up_nobody() {
         portal.cookie
     );
     assert_eq!(request(&portal.address, &old, "").status, 505);
+}
+
+#[test]
+fn a_folder_that_was_saved_in_part_is_not_sent_as_whole_and_what_it_lacks_is_not_called_deleted() {
+    let world = World::new();
+    let source = world.path("source");
+    fs::create_dir_all(source.join("cache")).unwrap();
+    for name in ["a", "b", "cache/c", "cache/CACHEDIR.TAG"] {
+        fs::write(source.join(name), "Signature: 8a477f597d28d172789f06886806bc55").unwrap();
+    }
+    let [all, lean, part] = [&["source"][..], &["source", "--exclude-caches"], &["source/a"]]
+        .map(|words| backup(&world, &[words, &["--host", "pc"]].concat()));
+    let portal = Portal::new(&world, &["--only", &format!("pc:{}", source.display())]);
+    let status = |id: &str, more: &str| portal.get(&format!("download?s={id}&as=zip{more}")).status;
+    assert_eq!(
+        [status(&all, ""), status(&lean, ""), status(&part, ""), status(&part, "&name=a")],
+        [200, 200, 409, 200]
+    );
+    assert!(portal.get("").text().contains(&format!("lifeboat restore {}", &lean[..8])));
+    let changes = portal.get(&at("changes", &part, "/")).text();
+    assert!(
+        changes.contains("<b>0</b><span>removed") && changes.contains("<b>2</b><span>not saved"),
+        "{changes}"
+    );
+    let whole = Portal::new(&world, &[]);
+    assert!(whole.get(&at("versions", &all, source.join("cache/c"))).text().contains(">excluded<"));
+    assert!(portal.get(&at("versions", &all, "/cache/c")).text().contains(">excluded<"));
+}
+
+#[test]
+fn names_that_grow_too_long_as_text_are_unpacked_and_stay_apart() {
+    if !skip::are_there(&["unzip"]) {
+        return;
+    }
+    let world = World::new();
+    fs::create_dir(world.path("source")).unwrap();
+    for middle in [b"a", b"b"] {
+        let name = [&[0xe9; 100][..], middle, &[0xe9; 100]].concat();
+        fs::write(world.path("source").join(OsStr::from_bytes(&name)), middle).unwrap();
+    }
+    let href = at("download", &backup(&world, &["source"]), world.path("source")) + "&as=zip";
+    let unpacked = unpack("zip", &Portal::new(&world, &[]).get(&href).body().unwrap()).unwrap();
+    assert!(files_below(unpacked.path()).iter().map(|file| fs::read(file).unwrap()).eq([b"a", b"b"]));
 }

@@ -14,9 +14,12 @@ use crate::browse::archive::members::Member;
 use crate::repo::tree::{Entry, EntryKind};
 use crate::sys::error::is_harmless;
 
+/// What file systems allow.
+const NAME_MAX_BYTES: usize = 255;
+
 /// `name` as text that no system takes for a path. What is not UTF-8, control characters, backslashes and
-/// the colon of a drive letter are written as `%FF`.
-pub fn portable_name(name: &[u8]) -> String {
+/// the colon of a drive letter are written as `%FF`. If that is longer than `max_bytes`, its middle is left out.
+pub fn portable_name(name: &[u8], max_bytes: usize) -> String {
     let mut text = String::with_capacity(name.len());
     for piece in name.utf8_chunks() {
         for c in piece.valid().chars() {
@@ -31,6 +34,11 @@ pub fn portable_name(name: &[u8]) -> String {
             }
         }
         text.push_str(&percent_encode(piece.invalid()));
+    }
+    if text.len() > max_bytes {
+        let boundary = |at: usize| (0..=at).rfind(|at| text.is_char_boundary(*at)).unwrap_or(0);
+        let middle = boundary(max_bytes / 2)..boundary(text.len() - max_bytes / 4);
+        text.replace_range(middle, "…");
     }
     text
 }
@@ -49,7 +57,7 @@ pub(super) struct Zip<'a> {
     writer: ZipWriter<StreamWriter<Gate<'a>>>,
     /// Directories that have another path in the archive.
     renamed: HashMap<Vec<u8>, String>,
-    /// The paths whose names have a `%`: only those can collide.
+    /// The paths whose names have a `%` or `…`: only those can collide.
     taken: HashSet<String>,
 }
 
@@ -85,11 +93,11 @@ impl<'a> Zip<'a> {
 
     fn path_of(&mut self, Member { path, entry, .. }: &Member) -> String {
         let above = &path[..path.len() - entry.name.len()];
-        let name = portable_name(&entry.name);
+        let name = portable_name(&entry.name, NAME_MAX_BYTES);
         let mut text =
             self.renamed.get(above).cloned().unwrap_or_else(|| String::from_utf8_lossy(above).into());
         text.push_str(&name);
-        while name.contains('%') && !self.taken.insert(text.clone()) {
+        while name.contains(['%', '…']) && !self.taken.insert(text.clone()) {
             text.push('~');
         }
         if entry.kind == EntryKind::Dir && text.as_bytes() != path {
