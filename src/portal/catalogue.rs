@@ -37,7 +37,7 @@ pub(super) struct Shown {
     /// Its job or its sources; in a share, only whether it has all of that.
     pub label: String,
     pub sources: Vec<SnapPath>,
-    /// Sources and disks that the backup could not reach.
+    /// Sources and disks that the backup could not reach, and dumps that it could not complete.
     pub missing: Vec<SnapPath>,
     /// Why the shared folder itself is incomplete.
     pub fault: Option<String>,
@@ -51,11 +51,15 @@ impl Shown {
         let parse = |paths: Vec<PathBuf>| {
             paths.iter().flat_map(|path| SnapPath::parse(path.as_os_str().as_bytes())).collect()
         };
+        let failed =
+            snapshot.attachments.iter().filter(|one| one.fault.is_some() || !one.omissions.is_empty());
         Self {
             host: host_of(snapshot),
             label: snapshot.job.clone().unwrap_or_else(|| format::paths(&snapshot.sources)),
             sources: parse(snapshot.source_paths()),
-            missing: parse(snapshot.missing_paths()),
+            missing: parse(
+                failed.map(|one| PathBuf::from(&one.path)).chain(snapshot.missing_paths()).collect(),
+            ),
             fault: None,
             is_partial: snapshot.faults > 0,
             series: series(snapshot),
@@ -115,11 +119,15 @@ impl Catalogue {
         };
         let known: HashMap<SnapshotId, &Shown> =
             earlier.shown.iter().map(|one| (one.snapshot.id, one)).collect();
-        let own: Vec<&Snapshot> = list.snapshots.iter().filter(|one| is_machine(&share.host, one)).collect();
+        let own: Vec<&Snapshot> = list
+            .snapshots
+            .iter()
+            .filter(|one| is_machine(&share.host, one) || host_of(one) == share.host)
+            .collect();
         let readers = reading.repository.repository().client().at_once(own.len()).max(reading.threads);
         let found = parallel::map(readers, &own, |snapshot| match known.get(&snapshot.id) {
-            Some(shown) => Ok(Some(Shown::clone(shown))),
-            None => Shown::shared(reading, snapshot, share),
+            Some(shown) if shown.snapshot.renamed_to == snapshot.renamed_to => Ok(Some(Shown::clone(shown))),
+            _ => Shown::shared(reading, snapshot, share),
         });
         let mut shown = Vec::new();
         for (snapshot, found) in own.iter().zip(found) {

@@ -90,7 +90,7 @@ fn file(visit: &Visit<'_>, spot: &Spot<'_>) -> Result<(Contents, Gaps), Refusal>
     };
     note_log(&visit.reading, &root_of(&spot.shown.snapshot)?, &spot.path, &mut entry)?;
     let mut gaps = Gaps::default();
-    entry.fault.iter().for_each(|why| gaps.add(&entry.name, why));
+    gaps_at(spot, &entry.name, entry.fault.as_deref(), &mut gaps);
     Ok((Contents::File(entry), gaps))
 }
 
@@ -106,9 +106,9 @@ fn archive(visit: &Visit<'_>, spot: &Spot<'_>, format: Format) -> Result<(Conten
     let selection = Selection { tree, entries };
     let mut gaps = selection.survey(&visit.reading, &spot.shown.snapshot, format)?;
     if names.is_empty() {
-        gaps_at(visit, spot, fault.as_deref(), &mut gaps);
+        gaps_at(spot, b"", fault.as_deref(), &mut gaps);
     }
-    names.iter().for_each(|name| gaps_at(visit, &spot.at(spot.path.child(name)), None, &mut gaps));
+    names.iter().for_each(|name| gaps_at(&spot.at(spot.path.child(name)), name, None, &mut gaps));
     Ok((Contents::Archive(selection, format), gaps))
 }
 

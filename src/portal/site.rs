@@ -18,6 +18,8 @@ use crate::health::picture::Health;
 use crate::portal::access::Access;
 use crate::portal::catalogue::{Catalogue, Share};
 use crate::repo::following::{SnapshotWatch, Source, Unread};
+use crate::repo::hosts::members;
+use crate::repo::keys::revoke::{self, RevokeError};
 use crate::repo::read::IndexedRepository;
 use crate::repo::tree::Entry;
 use crate::sys::errand::Errand;
@@ -114,8 +116,19 @@ impl Site {
     }
 
     fn load(&self) -> Result<(), Unread> {
-        self.watch.look(|list| {
+        self.watch.look(|mut list| {
             let (indexed, never) = (self.source.current(), Interrupt::default());
+            let repository = indexed.repository();
+            let revoked = match revoke::refuse(repository.client(), repository.keyring()) {
+                Err(error @ RevokeError::Revoked) => return Err(Unread::new(ErrorKind::Key, chain(&error))),
+                epoch => epoch.unwrap_or_default().revoked,
+            };
+            if let Err(error) = members::note_renames(repository, &mut list.snapshots, &revoked, |_| true) {
+                self.report(
+                    ErrorKind::Failed,
+                    &format!("renamed hosts keep their old names: {}", chain(&error)),
+                );
+            }
             let read = Catalogue::read(
                 &reading(&indexed, &never),
                 &list,

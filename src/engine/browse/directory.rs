@@ -17,6 +17,7 @@ use crate::repo::read::ReadError;
 use crate::repo::tree::{
     ChunkList, Entry, Glance, LeftOut, TreeError, decode_entry, decode_left_out, entry_lines,
 };
+use crate::sys::parallel;
 
 /// In a directory of up to this many chunks, all names are candidates for one that was mistyped.
 const SMALL_CHUNKS_MAX: usize = 8;
@@ -259,8 +260,13 @@ pub fn differing(
     let joints: [HashSet<Joint>; 2] =
         sides.each_ref().map(|side| (0..side.ids.len()).map(|part| side.joint(part)).collect());
     let differs = |joint| repeats || joints.iter().any(|side| !side.contains(&joint));
-    let [old, new] = sides;
-    Ok([old.entries().collect(differs)?, new.entries().collect(differs)?])
+    let workers =
+        if sides.iter().all(|side| side.ids.len() > SMALL_CHUNKS_MAX) { reading.threads } else { 1 };
+    let lists = sides.map(|side| ChunkList { ids: side.ids, indirect: false });
+    let read = parallel::try_map(workers, &lists, |list| {
+        Directory::open(reading, path, list)?.entries().collect(differs)
+    })?;
+    Ok(read.try_into().unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -122,7 +122,7 @@ impl Visitor for Count<'_, '_> {
         if !self.is_chosen {
             self.chunks.insert(key);
         }
-        !self.chunks.contains(&key)
+        self.is_chosen && !self.chunks.contains(&key)
     }
 
     fn unreadable(&mut self, error: BrowseError) -> Result<(), BrowseError> {

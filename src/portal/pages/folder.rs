@@ -47,7 +47,7 @@ pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
     }
     visit.site.count_sizes(&entries);
     let mut gaps = Gaps::default();
-    frame::gaps_at(visit, &spot, fault.as_deref(), &mut gaps);
+    frame::gaps_at(&spot, b"", fault.as_deref(), &mut gaps);
     gaps.add_left_out(&directory, b"", &spot.shown.snapshot)?;
     let mut body = frame::list_gaps(&gaps) + &listing(visit, &spot, &entries);
     if !is_whole {

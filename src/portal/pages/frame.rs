@@ -21,6 +21,7 @@ use crate::text::{self, format};
 
 /// The rows of one page.
 pub const ROWS_MAX: usize = 200;
+const FAILED: &str = "its backup failed, wholly or in part";
 pub const MINUTE: &str = "%Y-%m-%d %H:%M";
 pub const DAY_AND_MINUTE: &str = "%A %Y-%m-%d %H:%M";
 
@@ -69,15 +70,19 @@ pub fn read_past(visit: &Visit<'_>, unreadable: &Unreadable) -> String {
     ))
 }
 
-/// Adds what the folder at `spot` lacks although its tree does not say so.
-pub fn gaps_at(visit: &Visit<'_>, spot: &Spot<'_>, fault: Option<&str>, gaps: &mut Gaps) {
-    fault.iter().for_each(|why| gaps.add(&visit.name_of(spot), why));
+/// Adds what `spot` lacks although its tree does not say so. `name` is its path among the gaps.
+pub fn gaps_at(spot: &Spot<'_>, name: &[u8], fault: Option<&str>, gaps: &mut Gaps) {
+    fault.iter().for_each(|why| gaps.add(name, why));
     let is_above_source = || spot.shown.sources.iter().any(|source| source.below(&spot.path).is_some());
     if !spot.shown.snapshot.knows_left_out() && !spot.shown.covers(&spot.path) && is_above_source() {
-        gaps.add(&visit.name_of(spot), SAVED_IN_PART);
+        gaps.add(name, SAVED_IN_PART);
     }
-    for missing in spot.shown.missing.iter().filter(|path| path.below(&spot.path).is_some()) {
-        gaps.add(&visit.site.on_host(missing).to_bytes(), "the backup could not reach it");
+    for missing in &spot.shown.missing {
+        if spot.path.below(missing).is_some() {
+            gaps.add(name, FAILED);
+        } else if let Some(rest) = missing.below(&spot.path) {
+            gaps.add(&[name, &rest.to_bytes()].concat(), FAILED);
+        }
     }
 }
 
@@ -215,7 +220,7 @@ pub fn command(visit: &Visit<'_>, spot: &Spot<'_>) -> String {
 pub fn whole(visit: &Visit<'_>, title: &str, top: &str, body: &str) -> Page {
     let warnings = [
         (!visit.can_download(), NO_CONTENTS),
-        (visit.site.is_stale(), "The repository does not answer, so the newest snapshots may be missing."),
+        (visit.site.is_stale(), "The snapshots cannot be listed now, so the newest may be missing."),
         (!visit.catalogue.damage.is_empty(), "Some snapshots cannot be read, and are not shown."),
     ];
     let warnings: String =

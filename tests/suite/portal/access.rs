@@ -112,3 +112,24 @@ fn pages_count_sizes_and_growth_write_nothing_and_show_a_command_that_restores()
     let run = world.run(&String::from_utf8(words.stdout).unwrap().lines().collect::<Vec<_>>());
     assert_eq!((run.status, tree(&folder)), (Some(0), saved), "{run:?}");
 }
+
+#[test]
+fn a_share_has_the_history_of_a_former_name_and_nothing_from_after_its_key_was_removed() {
+    let world = World::new();
+    fs::create_dir(world.path("source")).unwrap();
+    fs::write(world.path("source/letter"), "dear").unwrap();
+    let save = |host| at("download", &backup(&world, &["source", "--host", host]), "/letter");
+    let before = save("old");
+    world.json(&["host", "rename", "old", "new", "--json"]);
+    let after = save("new");
+    keys::add(&world, "restorer", &keys::identity(&world, "second"), &["--label", "second"]);
+    let mut command =
+        world.command(&["browse", "--only", &format!("new:{}", world.path("source").display())]);
+    command.env("LIFEBOAT_IDENTITY_FILE", world.path("second"));
+    let portal = Portal::of(command);
+    assert_eq!([before, after].map(|href| portal.get(&href).text()), ["dear"; 2]);
+    let slot =
+        world.objects("keys").into_iter().find(|slot| slot.to_str().unwrap().contains("-second-")).unwrap();
+    world.json(&["key", "remove", slot.file_stem().unwrap().to_str().unwrap(), "--json"]);
+    assert_eq!(portal.get(&save("new")).status, 404);
+}

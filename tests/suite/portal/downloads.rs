@@ -192,3 +192,20 @@ fn names_that_grow_too_long_as_text_are_unpacked_and_stay_apart() {
     let unpacked = unpack("zip", &Portal::new(&world, &[]).get(&href).body().unwrap()).unwrap();
     assert!(files_below(unpacked.path()).iter().map(|file| fs::read(file).unwrap()).eq([b"a", b"b"]));
 }
+
+#[test]
+fn a_dump_that_failed_is_a_gap_of_the_folders_above_it() {
+    let world = World::new();
+    fs::write(world.path("junk"), noise(9000, 1)).unwrap();
+    let junk = world.path("junk");
+    let config = format!(
+        "[job.j]\nsources = [{junk:?}]\n[[job.j.database]]\nname = 'bad'\nengine = 'sqlite'\npath = {junk:?}\nrequired = false\n"
+    );
+    fs::write(world.path("config.toml"), config).unwrap();
+    let id = backup(&world, &["j", "--config", "config.toml"]);
+    let portal = Portal::new(&world, &[]);
+    assert!(
+        portal.get(&(at("download", &id, "/") + "&as=tar")).text().contains("<b>.lifeboat/databases/bad</b>")
+    );
+    assert_eq!(portal.get(&at("download", &id, junk)).status, 200);
+}
