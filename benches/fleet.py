@@ -4,90 +4,21 @@
     LIFEBOAT_BENCH_FLEET=DIR cargo test --test suite a_thousand_hosts -- --ignored
     python3 benches/fleet.py --work DIR --lifeboat target/release/lifeboat [--delay 50] [--rounds 5]
 
-The first command makes the repository in a directory. This script serves it as a bucket that can only be read, with
+The first command makes the repository in a directory. This script serves it as a bucket, with
 pages of 1,000 objects, and answers each request after the delay. Before each round, `--new` hosts get a snapshot that
 the cache does not have. The cache is filled from the directory, which saves 100,000 requests, and then moved.
 """
 
 import argparse
-import bisect
 import json
 import os
 import shutil
 import statistics
 import subprocess
-import threading
 import time
-from collections import Counter
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from urllib.parse import parse_qs, unquote, urlsplit
 
-PAGE = 1000
-
-
-class Bucket(ThreadingHTTPServer):
-    """The files below `root`."""
-
-    daemon_threads = True
-    request_queue_size = 256
-
-    def __init__(self, root: Path, delay_ms: float) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.root, self.delay = root, delay_ms / 1000
-        self.rows: dict[str, str] = {}
-        self.keys: list[str] = []
-        self.asked: Counter[str] = Counter()
-
-    def scan(self) -> None:
-        for folder, _, names in os.walk(self.root):
-            for name in names:
-                key = f"{folder}/{name}"[len(str(self.root)) + 1 :]
-                if key not in self.rows and not key.startswith("tmp/"):
-                    found = os.stat(f"{folder}/{name}")
-                    when = time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(found.st_mtime))
-                    self.rows[key] = (
-                        f"<Contents><Key>{key}</Key><LastModified>{when}</LastModified><ETag>&quot;{0:032}&quot;</ETag>"
-                        f"<Size>{found.st_size}</Size><StorageClass>STANDARD</StorageClass></Contents>"
-                    )
-        self.keys = sorted(self.rows)
-
-    def page(self, prefix: str, token: str | None) -> bytes:
-        first = int(token) if token else bisect.bisect_left(self.keys, prefix)
-        end = bisect.bisect_left(self.keys, prefix + "\x7f")
-        rows = "".join(self.rows[key] for key in self.keys[first : min(end, first + PAGE)])
-        more = f"<IsTruncated>true</IsTruncated><NextContinuationToken>{first + PAGE}</NextContinuationToken>"
-        tail = more if first + PAGE < end else "<IsTruncated>false</IsTruncated>"
-        return f"<ListBucketResult>{tail}{rows}</ListBucketResult>".encode()
-
-
-class Handler(BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-    server: Bucket
-
-    def do_GET(self) -> None:
-        time.sleep(self.server.delay)
-        url = urlsplit(self.path)
-        query, key = parse_qs(url.query), unquote(url.path).removeprefix("/bench").lstrip("/")
-        status, body = 404, b"<Error><Code>NoSuchKey</Code></Error>"
-        if "list-type" in query:
-            token = query.get("continuation-token")
-            status, body = 200, self.server.page(query.get("prefix", [""])[0], token[0] if token else None)
-        elif key in self.server.rows:
-            status, body = 200, (self.server.root / key).read_bytes()
-        self.server.asked["listings" if "list-type" in query else "reads"] += 1
-        self.send_response(status)
-        self.send_header("Content-Length", str(len(body)))
-        self.send_header("ETag", f'"{0:032}"')
-        self.end_headers()
-        if self.command == "GET":
-            self.wfile.write(body)
-
-    do_HEAD = do_GET
-
-    def log_message(self, format: str, *args: object) -> None:
-        pass
+from bucket import Bucket
 
 
 def lifeboat(args: argparse.Namespace, repository: str, *words: str) -> tuple[float, float, str]:
@@ -148,8 +79,7 @@ def main() -> None:
     for name in ("cache", "state", "local-state"):
         shutil.rmtree(args.work / name, ignore_errors=True)
     bucket = Bucket(args.work / "repo", args.delay)
-    threading.Thread(target=bucket.serve_forever, daemon=True).start()
-    url = f"s3://bench?endpoint=http://127.0.0.1:{bucket.server_port}&region=us-east-1"
+    url = bucket.url
     withheld, times = withhold(args), []
     try:
         warm(args, bucket, url)

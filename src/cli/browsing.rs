@@ -19,6 +19,7 @@ use crate::cli::exit::Failure;
 use crate::cli::progress::Progress;
 use crate::cli::values::SnapshotPath;
 use crate::cli::{notifying, opening};
+use crate::repo::open::prefetch::Purpose;
 use crate::repo::read::IndexedRepository;
 use crate::repo::read::damage::{self, Kept, KnownDamage};
 use crate::repo::snapshot::Snapshot;
@@ -45,7 +46,7 @@ impl<'a> Opened<'a> {
     pub fn new(context: &'a Context, role: Role, doing: &str) -> Result<Self, Failure> {
         context.interrupt()?;
         let repository = opening::able(context, None, role, doing)?;
-        let indexed = repository.load_index()?;
+        let indexed = repository.load_for_reading(Purpose::Other)?;
         Ok(Self { context, indexed, progress: context.output.progress(), chosen: RefCell::default() })
     }
 

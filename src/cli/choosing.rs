@@ -22,6 +22,7 @@ use crate::repo::snapshot::choose::name::{Base, Filter, SnapshotName};
 use crate::repo::snapshot::choose::{self, Chosen, SnapshotList};
 use crate::repo::validity::epoch_store;
 use crate::repo::validity::visible::describe_revoked;
+use crate::rescue::whole::is_selected;
 use crate::sys::clock::SystemClock;
 use crate::sys::file::absolute;
 use crate::sys::process;
@@ -222,6 +223,24 @@ fn print_notes(context: &Context, chosen: Chosen) -> Snapshot {
     chosen.snapshot
 }
 
+/// The snapshots of the hosts and jobs `names`, and at least the newest of all others. Without names, all.
+pub fn read_named(repository: &Repository, names: &[String]) -> Result<SnapshotList, Failure> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let select = |mut newest: Vec<Snapshot>| {
+        let revoked = epoch_store::newest_intact(client, keyring).unwrap_or_default().revoked;
+        let needs_all =
+            names.is_empty() || members::note_renames(repository, &mut newest, &revoked, |_| true).is_err();
+        let is_named = |one: &Snapshot, name: &String| {
+            name.split(['/', '[']).next() == Some(&one.host) || is_selected(name, one)
+        };
+        newest.retain(|one| {
+            needs_all || one.renamed_to.is_some() || names.iter().any(|name| is_named(one, name))
+        });
+        newest.into_iter().map(|one| one.host).collect()
+    };
+    Ok(SnapshotList::read_selected(client, keyring, SystemClock.now(), select)?)
+}
+
 /// Lets the jobs of a renamed host count for its new name, unless the old one is among the `names` that were typed.
 pub fn follow_renames(
     context: &Context,
@@ -265,8 +284,14 @@ pub fn warn_of_other_host(
     if own.is_empty() || own.contains(&chosen.host) {
         return Ok(());
     }
-    let snapshot_list =
-        SnapshotList::read_for(repository.client(), repository.keyring(), std::slice::from_ref(name))?;
+    let of_own = Filter { hosts: own.clone(), ..Filter::default() };
+    let snapshot_list = SnapshotList::read_to_choose(
+        repository.client(),
+        repository.keyring(),
+        name,
+        &of_own,
+        SystemClock.now(),
+    )?;
     let jobs = snapshot_list.snapshots.iter().filter(|one| own.contains(&one.host));
     let jobs: BTreeSet<(&String, &Option<String>)> = jobs.map(|one| (&one.host, &one.job)).collect();
     let of_job = |(host, job): &(&String, &Option<String>)| {
@@ -323,7 +348,10 @@ pub fn expect_path(
     let failure = Failure::from(missing);
     let repository = reading.repository.repository();
     // If the snapshots cannot be listed, return the original error without a suggestion.
-    let Ok(snapshot_list) = SnapshotList::read(repository.client(), repository.keyring()) else {
+    let own = |_| vec![snapshot.host.clone()];
+    let Ok(snapshot_list) =
+        SnapshotList::read_selected(repository.client(), repository.keyring(), SystemClock.now(), own)
+    else {
         return Err(failure);
     };
     Err(match elsewhere(reading, &snapshot_list, snapshot, &path) {

@@ -32,6 +32,7 @@ use crate::store::replicas::spec::{PRIMARY, ReadPolicy, ReplicaSpec, Role, SetOp
 use crate::store::side::share::Share;
 use crate::store::tuning::{Notice, Rates, Tuning};
 use crate::sys::{memory, signal, table, terminal};
+use crate::text::format;
 
 /// File in the state directory while `setup` tries the schedule. A shared ssh connection that is open then may be
 /// gone at night.
@@ -406,6 +407,18 @@ impl Context {
             paths.cache.push("as-of");
         }
         Ok(paths)
+    }
+
+    /// Says so if the process has taken more memory than it was told to.
+    pub fn report_memory(&self) {
+        let configured = || self.settings().ok()?.defaults.memory_limit;
+        if let Some(peak) = memory::peak_bytes().filter(|peak| *peak > Budget::of_process().limit_bytes())
+            && let Some(asked) = self.global.memory_limit.or_else(configured).filter(|bytes| *bytes > 0)
+        {
+            let (asked, peak) = (format::size(asked), format::size(peak));
+            self.output
+                .warning(&format!("the memory limit of {asked} could not be kept: this run took {peak}"));
+        }
     }
 
     /// Sets the memory that the process may use from here on, and where large tables go.

@@ -26,7 +26,7 @@ macro_rules! guides {
 pub const GUIDES: &[Guide] = guides! {
     "Set up": "migrating", "scheduling", "notifications", "kits", "keys", "fleet", "databases", "postgres",
         "mysql", "sqlite", "redis", "containers", "disks";
-    "Run": "monitoring", "retention", "checks", "parity", "copies", "drills", "memory";
+    "Run": "monitoring", "retention", "checks", "parity", "copies", "drills", "memory", "large";
     "Recover": "disaster", "browsing", "versions", "mounting", "point-in-time", "rebuild", "plans", "runbooks";
     "Stores": "stores", "ssh", "replicas", "object-lock", "cold-storage", "file-systems";
     "Reference": "input", "json";

@@ -100,6 +100,7 @@ fn run(typed: Vec<OsString>, environment: Environment) -> u8 {
     let result = dispatch(&cli.command, &context);
     drop(deadline);
     report_stores(&context);
+    context.report_memory();
     if let Command::Wal(commands::wal::Command::Fetch(_)) = &cli.command {
         if let Err(failure) = &result {
             context.output.failure(failure);

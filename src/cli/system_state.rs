@@ -17,6 +17,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::opening;
 use crate::cli::values::parse_snapshot;
+use crate::repo::open::prefetch::Purpose;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::KIND_SYSTEM;
 use crate::repo::snapshot::choose::name::SnapshotName;
@@ -113,7 +114,7 @@ fn of_snapshot(
     context: &Context,
 ) -> Result<(SystemState, String), Failure> {
     let repository = opening::able(context, None, Role::Restorer, "reading the system's state")?;
-    let indexed = repository.load_index()?;
+    let indexed = repository.load_for_reading(Purpose::Other)?;
     let progress = context.output.progress();
     let reading = Reading {
         repository: &indexed,

@@ -3,7 +3,7 @@
 
 mod joining;
 mod roster;
-mod scale;
+pub mod scale;
 mod thirty;
 
 use std::collections::BTreeMap;

@@ -75,6 +75,7 @@ fn row(kind: ObjectKind) -> Row {
         ObjectKind::Barrier => Row { noticed: &[], ..row("state", "junk", all) },
         ObjectKind::Probe
         | ObjectKind::Aside
+        | ObjectKind::Lookup
         | ObjectKind::Parity
         | ObjectKind::EarlyClaim
         | ObjectKind::Foreign => idle("junk"),

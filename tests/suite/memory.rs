@@ -82,3 +82,15 @@ fn packs_are_as_large_as_memory_allows_where_they_wait_in_it_and_all_are_padded(
         assert_same(&world.path("source"), &world.path("out"));
     }
 }
+
+#[test]
+fn a_limit_that_cannot_be_kept_is_reported() {
+    let world = World::new();
+    for (limit, is_reported) in [("64M", true), ("1G", false)] {
+        // Deriving a key from a passphrase takes 64 MiB alone.
+        let mut command = world.sandbox.command(&["init", "--repo", limit, "--memory-limit", limit]);
+        command.env("LIFEBOAT_PASSPHRASE", "correct horse battery staple");
+        let run = crate::program::finish(command);
+        assert_eq!((run.status, run.stderr.contains("could not be kept")), (Some(0), is_reported), "{run:?}");
+    }
+}

@@ -14,6 +14,7 @@ use crate::cli::values::{parse_duration, parse_percent, parse_size};
 use crate::cli::{opening, replicas, versions};
 use crate::health::record::{Figures, Replica};
 use crate::maintain::collect::error::CollectError;
+use crate::maintain::collect::regroup::RegroupLimits;
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::{CollectReport, Ending};
 use crate::maintain::collect::{self, CollectOptions, collect, foresee, log};
@@ -60,8 +61,8 @@ pub struct Args {
 
     /// Rewrite wasteful packs until at most this share of the repository is unneeded data
     ///
-    /// Needs a restorer's key, because it reads contents. Without this option, only packs without any needed
-    /// data are deleted. With 0%, all unneeded data is deleted.
+    /// Needs a restorer's key, because it reads contents. Without this option, unneeded data stays
+    /// while its pack has needed data. With 0%, all unneeded data is deleted.
     #[arg(long, value_name = "P%", value_parser = parse_share)]
     pub max_unused: Option<f64>,
 
@@ -69,6 +70,12 @@ pub struct Args {
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     pub max_repack: Option<u64>,
 
+    /// Do not regroup old versions
+    ///
+    /// With a restorer's key, data that only older snapshots need is sampled, and rewritten if its versions
+    /// take less space side by side. Use this option where reading from the store costs more than space.
+    #[arg(long)]
+    pub no_regroup: bool,
     /// Take over from the machine that has pruned so far
     ///
     /// Only needed if the store cannot coordinate two machines: then only one may prune, and the command
@@ -157,6 +164,10 @@ fn collect_in(
         patience: args.patience,
         max_time: args.max_time,
         repack: args.repack(),
+        regroup: (!args.no_regroup).then(|| RegroupLimits {
+            max_bytes: args.max_repack.unwrap_or(u64::MAX),
+            ..RegroupLimits::default()
+        }),
         takes_over: args.take_over,
         spares_replaced: !args.dry_run,
         deletes_revoked: args.delete_revoked,
@@ -212,6 +223,10 @@ fn told(report: &CollectReport, args: &Args) -> String {
         format::counted(report.packs_deleted, "pack", "packs"),
         format::counted(report.snapshots_deleted, "snapshot", "snapshots"),
     );
+    if report.packs_regrouped > 0 {
+        let packs = format::counted(report.packs_regrouped, "pack", "packs");
+        text.push_str(&format!("regrouped the old versions in {packs}\n"));
+    }
     if report.log_files_deleted > 0 {
         let files = format::counted(report.log_files_deleted, "file", "files");
         text.push_str(&format!(

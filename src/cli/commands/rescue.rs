@@ -27,6 +27,7 @@ use crate::cli::opening;
 use crate::cli::published::mark_recovered;
 use crate::cli::values::{parse_secret, parse_size};
 use crate::drill::record::Drill;
+use crate::repo::open::prefetch::Purpose;
 use crate::repo::read::IndexedRepository;
 use crate::rescue::disks::mapping;
 use crate::rescue::state::{Rescue, unfinished};
@@ -189,7 +190,7 @@ fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
     if !args.dry_run && rescue.disks.is_empty() {
         hosts::end_session(&rescue, &state_dir)?;
     }
-    let indexed = repository.load_index()?;
+    let indexed = repository.load_for_reading(Purpose::Other)?;
     // Read before the rescue, which may bring back a configuration with an outdated address.
     let url = context.repository(None)?.url;
     let is_configured =

@@ -271,7 +271,7 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     let interrupt = context.interrupt()?;
     let repository = opening::repository_for(context, None, Purpose::Restore)?;
     repository.keyring().need(Role::Restorer, "restoring files")?;
-    let indexed = repository.load_index()?;
+    let indexed = repository.load_for_reading(Purpose::Restore)?;
     let reading = Reading { repository: &indexed, monitor: &Silent, interrupt, threads: 1 };
     let (name, path) = (&args.snapshot.snapshot, args.snapshot.path.as_deref());
     let snapshot = if args.in_place {

@@ -294,7 +294,7 @@ impl<'c> Assembler<'_, '_, 'c> {
                 }
                 Err(error) => self.closed_dir(slot, path, &listed, error, is_source)?,
             },
-            Next::Closed(error) => self.closed_dir(slot, path, &listed, error, is_source)?,
+            Next::Closed(error) => self.closed_dir(slot, path, &listed, *error, is_source)?,
             Next::Keep(reason) => {
                 self.context.notes.excluded(&join(&path, b"*"), &reason.to_string());
                 let entry = self.maker.empty_dir(&listed);

@@ -51,7 +51,7 @@ pub fn dry_run(
                 }
                 Err(error) => Some(error),
             },
-            Next::Closed(error) => Some(error),
+            Next::Closed(error) => Some(*error),
             Next::Keep(reason) => {
                 report_reason(&join(&below, b"*"), &reason, notes, see);
                 continue;

@@ -62,7 +62,7 @@ pub fn backup(
     let job = job_key(options, &resolved.asked);
     let _lock = lock_job(&state_dir, &job)?;
     unpublished::publish(&repository, &options.host, started);
-    let (mut session, indexed, gone) = repository.begin_session(&options.host, started)?;
+    let (mut session, indexed, gone) = repository.begin_backup(&options.host, started)?;
     session.note_in(session_note(&state_dir, &job));
     let notes = Notes::new(context.monitor);
     warn_of_damage(&notes, &indexed);
@@ -76,12 +76,26 @@ pub fn backup(
             return Err(error);
         }
     };
+    let mut missed = indexed.missed_packs();
+    missed.retain(|pack| !session.standing().excluded.contains(pack) && !gone.contains(pack));
+    Run { gone: &missed, ..run }.warn_of_gone(old.as_ref());
     let state = notes.summary();
     let mut snapshot =
         run.commit_ready(&resolved, started, root, &state, old.as_ref().and_then(|d| d.snapshot));
     snapshot.attachments = attached.records;
     snapshot.statistics.suspicion = resolved.judge.as_ref().and_then(|judge| judge(&state.statistics));
-    finish(session, &indexed, &notes, snapshot, catalogue, old, options, begun, context, &gone)
+    finish(
+        session,
+        &indexed,
+        &notes,
+        snapshot,
+        catalogue,
+        old,
+        options,
+        begun,
+        context,
+        &[gone, missed].concat(),
+    )
 }
 
 #[allow(clippy::too_many_arguments)] // One caller; the parts have nothing else in common.
@@ -391,7 +405,8 @@ impl Run<'_> {
     /// True if everything that the previous backup could rely on is still there.
     fn is_all_there(&self, old: &Description) -> bool {
         let segments: HashSet<_> = self.indexed.index().segments();
-        self.newly_gone(Some(old)).is_empty()
+        self.indexed.knows_lost_packs()
+            && self.newly_gone(Some(old)).is_empty()
             && old.epoch == self.session.epoch()
             && self.session.standing().excluded.is_empty()
             && old.segments.iter().all(|name| segments.contains(name))

@@ -108,7 +108,7 @@ impl<'a> Storer<'a> {
 
     /// True if a chunk is stored, or will be before the commit.
     pub fn has(&self, id: &ChunkId) -> bool {
-        self.claimed.contains(id) || self.repository.index().contains(id)
+        self.claimed.contains(id) || self.repository.is_stored(id)
     }
 
     pub(super) fn id_of(&self, kind: ChunkKind, plain: &[u8]) -> ChunkId {
@@ -122,7 +122,7 @@ impl<'a> Storer<'a> {
 
     /// True if the chunk `id` of `len` bytes is new; the caller must then store it.
     pub(super) fn claim(&self, id: &ChunkId, len: usize) -> bool {
-        let is_new = !self.repository.index().contains(id) && self.claimed.claim(id);
+        let is_new = !self.repository.is_stored(id) && self.claimed.claim(id);
         if is_new {
             self.counts.new_chunks.fetch_add(1, Ordering::Relaxed);
             self.counts.new_bytes.fetch_add(len as u64, Ordering::Relaxed);

@@ -14,6 +14,8 @@ const LIMIT_MIN_BYTES: u64 = 64 << 20;
 const PROGRAM_BYTES: u64 = 40 << 20;
 /// What a thread holds that compresses or decompresses: blocks, frames and zstd's tables.
 const WORKER_BYTES: u64 = 12 << 20;
+/// What such a thread holds at the highest levels of zstd.
+const LARGE_WORKER_BYTES: u64 = 96 << 20;
 /// What a chunk costs from its claim until its segment is stored.
 const UNPUBLISHED_CHUNK_BYTES: u64 = 256;
 
@@ -55,6 +57,16 @@ impl Budget {
     /// Threads that compress or decompress, on a machine with `cpus` processors.
     pub fn workers(self, cpus: usize) -> usize {
         self.share(4 * WORKER_BYTES, cpus).max(cpus.min(2))
+    }
+
+    /// Whether all workers can have the tables that the highest levels of zstd ask for.
+    pub fn has_room_for_large_tables(self, cpus: usize) -> bool {
+        self.share(2 * LARGE_WORKER_BYTES, cpus) >= self.workers(cpus)
+    }
+
+    /// Chunks that wait to be put into blocks with their other versions.
+    pub fn regroup_bytes(self) -> usize {
+        self.share(5, 192 << 20)
     }
 
     /// The size of a pack that is put together in memory. Up to five are there at once.

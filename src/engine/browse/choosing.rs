@@ -27,13 +27,24 @@ pub fn choose(
     let repository = reading.repository.repository();
     let (client, keyring) = (repository.client(), repository.keyring());
     if matches!(name.base, Base::Id(_)) {
-        return Ok(choose::choose(client, keyring, name, filter, now)?);
+        let chosen = choose::choose(client, keyring, name, filter, now)?;
+        reading.repository.expect_snapshot(chosen.snapshot.id);
+        return Ok(chosen);
     }
-    let mut snapshot_list = SnapshotList::read_for(client, keyring, std::slice::from_ref(name))?;
+    let read_whole = || SnapshotList::read_for(client, keyring, std::slice::from_ref(name));
+    let mut snapshot_list = SnapshotList::read_to_choose(client, keyring, name, filter, now)?;
     loop {
-        let chosen = snapshot_list.choose(name, filter, now)?;
+        let chosen = match snapshot_list.choose(name, filter, now) {
+            Err(_) if snapshot_list.is_partial => {
+                snapshot_list = read_whole()?;
+                continue;
+            }
+            chosen => chosen?,
+        };
+        reading.repository.expect_snapshot(chosen.snapshot.id);
         let (id, host) = (chosen.snapshot.id, chosen.snapshot.host.clone());
         match reading.tree(b"", &root_of(&chosen.snapshot)?) {
+            Err(error) if error.is_partial() && snapshot_list.is_partial => snapshot_list = read_whole()?,
             Err(error) if error.is_partial() => {
                 snapshot_list.snapshots.retain(|snapshot| snapshot.id != id);
                 snapshot_list.unreadable.push(Unreadable {
@@ -85,6 +96,7 @@ pub fn leave_unreadable(
 
 /// Fails if the directory of a source or of a dump cannot be read.
 fn look_at(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<(), BrowseError> {
+    reading.repository.expect_snapshot(snapshot.id);
     let root = root_of(snapshot)?;
     reading.tree(b"", &root)?;
     let dumps = snapshot.attachments.iter().map(|one| one.path.clone().into());

@@ -11,7 +11,7 @@ use crate::base::monitor::Event;
 use crate::browse::distinct::{Distinct, DistinctTotals};
 use crate::browse::error::BrowseError;
 use crate::browse::path::SnapPath;
-use crate::browse::reading::{Reading, root_of};
+use crate::browse::reading::{Reading, at, root_of};
 use crate::browse::walk::{Step, Unreadable, Visitor, walk};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{Entry, EntryKind};
@@ -145,6 +145,7 @@ pub fn stats(reading: &Reading<'_>, snapshots: &[Snapshot], path: &SnapPath) -> 
 
 /// Counts the repository's objects from listings alone, which every role may do.
 fn repository_stats(reading: &Reading<'_>) -> Result<RepositoryStats, BrowseError> {
+    reading.repository.complete_index().map_err(|error| at(b"", error))?;
     let mut stats =
         RepositoryStats { chunks: reading.repository.index().chunk_count(), ..Default::default() };
     for meta in reading.repository.repository().client().list("")? {
@@ -165,6 +166,7 @@ fn repository_stats(reading: &Reading<'_>) -> Result<RepositoryStats, BrowseErro
             | ObjectKind::Runbook
             | ObjectKind::Probe
             | ObjectKind::Aside
+            | ObjectKind::Lookup
             | ObjectKind::Barrier
             | ObjectKind::EarlyClaim
             | ObjectKind::Foreign => (&mut stats.others, &mut stats.other_bytes),

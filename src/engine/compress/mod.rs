@@ -14,10 +14,19 @@ use std::io;
 use zstd::bulk;
 use zstd::zstd_safe::{self, CParameter, DParameter};
 
+use crate::base::budget::Budget;
 use crate::base::limits;
+use crate::sys::process;
 
 /// The default compression level; similar to that of comparable programs.
 pub const DEFAULT_LEVEL: i32 = 3;
+/// Level for blocks with several versions of the same data. It finds the way back into a long repeat after each
+/// change, and takes little time because most of such a block is repeats.
+const VERSIONS_LEVEL: i32 = 6;
+/// From this level on, zstd's tables take 10 to 80 MB.
+const LARGE_TABLES_LEVEL: i32 = 9;
+/// In their place where memory is short: 6 MiB.
+const CAPPED_TABLES: [CParameter; 2] = [CParameter::HashLog(19), CParameter::ChainLog(20)];
 /// Level for incompressible data: zstd barely searches at this level, and emits raw blocks.
 const STORE_LEVEL: i32 = -50;
 /// A window that covers the largest block that is written. It costs no memory, for the block is there whole.
@@ -76,6 +85,7 @@ pub struct Compressor {
     probe: bulk::Compressor<'static>,
     sample: Vec<u8>,
     scratch: Vec<u8>,
+    takes_samples: bool,
     gives_up: bool,
     /// Searching gained nothing in the last block, so test samples before searching the next.
     in_vain: bool,
@@ -110,9 +120,14 @@ impl Compressor {
             if level == DEFAULT_LEVEL {
                 SMALL_TABLES.into_iter().try_for_each(|parameter| context.set_parameter(parameter))?;
             }
+            if level >= LARGE_TABLES_LEVEL && !Budget::of_process().has_room_for_large_tables(process::cpus())
+            {
+                CAPPED_TABLES.into_iter().try_for_each(|parameter| context.set_parameter(parameter))?;
+            }
             Ok(context)
         };
         Ok(Self {
+            takes_samples: true,
             context: searching().map_err(CompressError::Compress)?,
             no_matches: context(NO_MATCHES_LEVEL.min(level)).map_err(CompressError::Compress)?,
             probe: context(STORE_LEVEL).map_err(CompressError::Compress)?,
@@ -122,6 +137,11 @@ impl Compressor {
             in_vain: false,
             run: 0,
         })
+    }
+
+    /// A compressor for blocks whose repeats lie too far apart for samples to show them.
+    pub fn for_versions() -> Result<Self, CompressError> {
+        Ok(Self { takes_samples: false, ..Self::new(VERSIONS_LEVEL)? })
     }
 
     /// Appends `block` to `out` as one frame; returns the bytes appended.
@@ -151,7 +171,7 @@ impl Compressor {
     }
 
     fn way(&mut self, block: &[u8]) -> Result<Strategy, CompressError> {
-        if block.len() < 2 * SAMPLES * SAMPLE_BYTES {
+        if !self.takes_samples || block.len() < 2 * SAMPLES * SAMPLE_BYTES {
             return Ok(Strategy::Level(None));
         }
         let stride = (block.len() - SAMPLE_BYTES) / (SAMPLES - 1);

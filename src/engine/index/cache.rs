@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGua
 use crate::base::ids::{ChunkId, ChunkKind, PackName, SegmentName};
 use crate::base::monitor::{Listener, Local};
 use crate::index::error::{DamagedSegment, IndexError};
-use crate::index::fetch::Segments;
+use crate::index::fetch::{SegmentListing, Segments};
 use crate::index::places::Places;
 use crate::index::rows::{Location, PackRow};
 use crate::index::run::Run;
@@ -51,9 +51,22 @@ impl Index {
         listener: Listener,
     ) -> Result<Self, IndexError> {
         let listed = segments.list()?;
+        let mut index = Self::of_cache(segments, &listed, directory, trust, listener);
+        index.damaged = index.fetch(listed, &|_| true, None)?;
+        Ok(index)
+    }
+
+    /// Like [`Self::open`], but has only those of the `listed` segments that are in the cache.
+    pub fn of_cache(
+        segments: Segments,
+        listed: &SegmentListing,
+        directory: &Path,
+        trust: Trust,
+        listener: Listener,
+    ) -> Self {
         let present: HashSet<SegmentName> = listed.keys().copied().collect();
         let runs = cached_runs(directory, &present);
-        let mut index = Self {
+        let index = Self {
             directory: directory.to_path_buf(),
             segments,
             listener,
@@ -63,8 +76,21 @@ impl Index {
             was_broken: AtomicBool::new(false),
             damaged: Vec::new(),
         };
-        index.damaged = index.fetch(listed, None)?;
-        Ok(index)
+        index.state_mut().find_undescribed();
+        index
+    }
+
+    /// Adds those of the `listed` segments that are wanted.
+    pub fn load(
+        &self,
+        listed: &SegmentListing,
+        is_wanted: &dyn Fn(&SegmentName) -> bool,
+    ) -> Result<(), IndexError> {
+        self.fetch(listed.clone(), is_wanted, None).map(drop)
+    }
+
+    pub(super) fn runs(&self) -> Vec<Arc<Run>> {
+        self.state().runs.clone()
     }
 
     fn state(&self) -> RwLockReadGuard<'_, State> {
@@ -76,15 +102,17 @@ impl Index {
         self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Reads the `listed` segments that are not yet in any run other than `broken`.
+    /// Reads the `listed` segments that are wanted, and not yet in any run other than `broken`.
     fn fetch(
         &self,
-        listed: HashMap<SegmentName, u64>,
+        listed: SegmentListing,
+        is_wanted: &dyn Fn(&SegmentName) -> bool,
         broken: Option<&Arc<Run>>,
     ) -> Result<Vec<DamagedSegment>, IndexError> {
         let runs = self.state().runs.clone();
         let whole = runs.iter().filter(|run| !broken.is_some_and(|broken| Arc::ptr_eq(broken, run)));
-        let covered = whole.flat_map(|run| &run.sources).map(|origin| origin.name).collect();
+        let cached = whole.flat_map(|run| &run.sources).map(|origin| origin.name);
+        let covered = cached.chain(listed.keys().copied().filter(|name| !is_wanted(name))).collect();
         // When rebuilding a broken run, distrust packs that are new to the index. They have not been checked
         // against the store, and a suspended backup may have published packs that `prune` has deleted.
         let known: Option<HashSet<PackName>> =
@@ -105,7 +133,7 @@ impl Index {
 
     /// Adds the segments published since the index was opened.
     pub fn refresh(&self) -> Result<(), IndexError> {
-        self.fetch(self.segments.list()?, None).map(drop)
+        self.fetch(self.segments.list()?, &|_| true, None).map(drop)
     }
 
     pub fn rebuild(&self) -> Result<(), IndexError> {
@@ -219,7 +247,7 @@ impl Index {
         } else {
             self.listener.warn(&format!("{error}: {}; it is read again from the repository", error.source));
         }
-        self.fetch(listed, Some(broken))?;
+        self.fetch(listed, &|_| true, Some(broken))?;
         self.replace(std::slice::from_ref(broken), None);
         Ok(())
     }
@@ -261,7 +289,12 @@ impl Index {
     /// True if a trusted publisher has stored `id` where every host can find it. Returns false if in doubt,
     /// so that the chunk is stored again.
     pub fn contains(&self, id: &ChunkId) -> bool {
-        self.look(|state| state.is_stored(id)).unwrap_or(false)
+        self.holder(id).is_some()
+    }
+
+    /// The pack for which [`Self::contains`] is true.
+    pub fn holder(&self, id: &ChunkId) -> Option<PackName> {
+        self.look(|state| state.holder(id)).ok()?
     }
 
     /// Stops trusting everything that `keys` published.
@@ -273,9 +306,14 @@ impl Index {
         self.state_mut().excluded.extend(names);
     }
 
-    /// Ignores `rows` from now on, because they do not match the stored packs.
-    pub fn disregard(&self, rows: impl IntoIterator<Item = PackRow>) {
-        self.state_mut().misfits.extend(rows);
+    /// Ignores those of `packs`, which are sorted, that are not `stored` with their length. Returns the packs of
+    /// which no row is left.
+    pub fn keep_stored(&self, packs: &[PackRow], stored: &HashMap<PackName, u64>) -> Vec<PackName> {
+        let is_misfit = |pack: &&PackRow| stored.get(&pack.name).is_some_and(|len| *len != pack.sealed_len);
+        self.state_mut().misfits.extend(packs.iter().filter(is_misfit));
+        let gone = gone_packs(packs, stored);
+        self.exclude(&gone);
+        gone
     }
 
     /// Uses the ignored packs `names` again, but only as a last resort.
@@ -408,4 +446,11 @@ impl Index {
     pub fn damaged(&self) -> &[DamagedSegment] {
         &self.damaged
     }
+}
+
+/// Indexed packs that are missing from the store, or whose stored length matches no segment.
+pub fn gone_packs(packs: &[PackRow], stored: &HashMap<PackName, u64>) -> Vec<PackName> {
+    let same = packs.chunk_by(|one, next| one.name == next.name);
+    let is_gone = |rows: &&[PackRow]| !rows.iter().any(|row| stored.get(&row.name) == Some(&row.sealed_len));
+    same.filter(is_gone).map(|rows| rows[0].name).collect()
 }

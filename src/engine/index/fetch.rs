@@ -7,6 +7,7 @@ use bytes::Bytes;
 use crate::base::budget::Budget;
 use crate::base::ids::SegmentName;
 use crate::base::limits;
+use crate::base::time::Timestamp;
 use crate::crypto::x25519::Identity;
 use crate::index::error::{DamagedSegment, IndexError};
 use crate::index::segment::{Segment, SegmentError, SegmentRows, decode_segment, segment_key, segment_name};
@@ -19,9 +20,39 @@ use crate::store::refetch::{Unread, get_verified};
 use crate::sys::parallel;
 
 /// Maximum number of segments fetched concurrently.
-const AT_ONCE: usize = 8;
+const AT_ONCE: usize = 32;
 /// Maximum number of times to list the segments, if some keep vanishing while they are read.
 const LISTINGS: usize = 5;
+
+/// What a request costs beside others, in bytes that could be fetched meanwhile.
+const REQUEST_BYTES: u64 = 32 << 10;
+/// An index that costs less is fetched whole, and has no lookup table.
+const LARGE_BYTES: u64 = 4 << 20;
+
+#[derive(Clone, Copy, Debug)]
+pub struct ListedSegment {
+    pub bytes: u64,
+    pub written: Option<Timestamp>,
+}
+
+impl ListedSegment {
+    /// What fetching it costs.
+    pub fn cost_bytes(&self) -> u64 {
+        self.bytes.min(limits::SEGMENT_MAX_BYTES) + REQUEST_BYTES
+    }
+}
+
+pub type SegmentListing = HashMap<SegmentName, ListedSegment>;
+
+/// What fetching all of the index costs.
+pub fn cost_bytes(listed: &SegmentListing) -> u64 {
+    listed.values().map(ListedSegment::cost_bytes).sum()
+}
+
+/// Whether a reader should fetch only what it needs of the index.
+pub fn is_large(listed: &SegmentListing) -> bool {
+    cost_bytes(listed) >= LARGE_BYTES
+}
 
 /// Checks the signature of a segment, and returns who published its packs; the error says what is wrong.
 pub type VerifySegment = Box<dyn Fn(&Segment) -> Result<Publisher, String> + Send + Sync>;
@@ -52,9 +83,17 @@ impl Segments {
         Self { client, identities, verify }
     }
 
-    pub fn list(&self) -> Result<HashMap<SegmentName, u64>, IndexError> {
+    pub fn list(&self) -> Result<SegmentListing, IndexError> {
         let listed = self.client.list(ObjectKind::Segment.prefix()).map_err(IndexError::Store)?;
-        Ok(listed.iter().filter_map(|meta| Some((segment_name(meta.key.as_str())?, meta.size))).collect())
+        Ok(listed
+            .iter()
+            .filter_map(|meta| {
+                Some((
+                    segment_name(meta.key.as_str())?,
+                    ListedSegment { bytes: meta.size, written: meta.modified },
+                ))
+            })
+            .collect())
     }
 
     /// Reads the `listed` segments except those in `covered`, and passes them to `take` in batches. If a
@@ -62,7 +101,7 @@ impl Segments {
     /// damaged segments.
     pub fn read(
         &self,
-        mut listed: HashMap<SegmentName, u64>,
+        mut listed: SegmentListing,
         mut covered: HashSet<SegmentName>,
         take: &mut dyn FnMut(Batch),
     ) -> Result<(HashSet<SegmentName>, Vec<DamagedSegment>), IndexError> {
@@ -70,11 +109,17 @@ impl Segments {
         let mut batch = Batch::default();
         for left in (0..LISTINGS).rev() {
             let mut vanished = Vec::new();
-            let mut missing: Vec<_> = listed.iter().filter(|(name, _)| !covered.contains(*name)).collect();
+            let mut missing: Vec<_> = listed
+                .iter()
+                .filter(|(name, _)| !covered.contains(*name))
+                .map(|(name, one)| (name, &one.bytes))
+                .collect();
             missing.sort_unstable();
-            for (name, segment) in portions(&missing)
-                .flat_map(|names| parallel::map(names.len(), &names, |name| (*name, self.fetch(name))))
-            {
+            for (name, segment) in portions(&missing).flat_map(|names| {
+                parallel::map(self.client.at_once(names.len()).max(parallel::workers(0)), &names, |name| {
+                    (*name, self.fetch(name))
+                })
+            }) {
                 match segment.map_err(IndexError::Store)? {
                     None => vanished.push(name),
                     Some(found) => {

@@ -7,6 +7,7 @@
 pub mod cache;
 pub mod error;
 pub mod fetch;
+pub mod lookup;
 pub mod places;
 pub mod rows;
 pub mod run;

@@ -78,6 +78,11 @@ impl Bits {
         Self((0..len.div_ceil(64)).map(|_| AtomicU64::new(0)).collect())
     }
 
+    /// The bits as they are now.
+    pub fn copy(&self) -> Self {
+        Self(self.0.iter().map(|word| AtomicU64::new(word.load(Ordering::Relaxed))).collect())
+    }
+
     pub fn is_set(&self, at: usize) -> bool {
         self.0[at / 64].load(Ordering::Relaxed) & (1 << (at % 64)) != 0
     }

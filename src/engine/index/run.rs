@@ -194,7 +194,7 @@ impl Run {
             Some(_) => {}
         }
         let end = self.groups.partition_point(|(first, _)| *first <= key);
-        let start = self.groups.partition_point(|(first, _)| *first < key).saturating_sub(1);
+        let start = self.groups[..end].iter().rposition(|(first, _)| *first < key).unwrap_or(0);
         let mut buffer = [0; GROUP_ROWS * ROW_BYTES];
         for group in start..end {
             let rows = self.read_group(group, &mut buffer)?.as_chunks::<ROW_BYTES>().0;

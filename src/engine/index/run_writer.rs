@@ -122,6 +122,15 @@ enum Failed {
     Source(usize),
 }
 
+/// The source at this index is a broken run.
+pub(super) struct BrokenSource(usize);
+
+impl From<BrokenSource> for Failed {
+    fn from(BrokenSource(source): BrokenSource) -> Self {
+        Failed::Source(source)
+    }
+}
+
 impl From<io::Error> for Failed {
     fn from(error: io::Error) -> Self {
         Failed::Io(error)
@@ -182,7 +191,10 @@ fn write_to(out: &mut (impl Write + Seek), sources: &[Source<'_>], keep: &Keep<'
         }
         group.extend_from_slice(&row.encode());
         parts.push(&row.id);
-        if group.len() == GROUP_ROWS * ROW_BYTES { parts.end_group(&mut group, out) } else { Ok(()) }
+        if group.len() == GROUP_ROWS * ROW_BYTES {
+            parts.end_group(&mut group, out)?;
+        }
+        Ok::<_, Failed>(())
     })?;
     if !group.is_empty() {
         parts.end_group(&mut group, out)?;
@@ -205,7 +217,10 @@ fn write_to(out: &mut (impl Write + Seek), sources: &[Source<'_>], keep: &Keep<'
 }
 
 /// Passes all rows to `take` in id order, each with the index of its source.
-fn merge(sources: &[Source<'_>], mut take: impl FnMut(usize, Row) -> io::Result<()>) -> Result<(), Failed> {
+pub(super) fn merge<E: From<BrokenSource>>(
+    sources: &[Source<'_>],
+    mut take: impl FnMut(usize, Row) -> Result<(), E>,
+) -> Result<(), E> {
     let mut rows: Vec<_> = sources.iter().map(Source::rows).collect();
     let mut heads: Vec<Option<Row>> = vec![None; sources.len()];
     let mut heap = BinaryHeap::with_capacity(sources.len());
@@ -215,7 +230,7 @@ fn merge(sources: &[Source<'_>], mut take: impl FnMut(usize, Row) -> io::Result<
             heads[source] = Some(row);
             Ok(Some(Reverse((row.id, source))))
         }
-        Some(Err(Broken)) => Err(Failed::Source(source)),
+        Some(Err(Broken)) => Err(BrokenSource(source)),
     };
     for source in 0..sources.len() {
         heap.extend(next(source, &mut heads)?);

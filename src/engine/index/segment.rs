@@ -3,13 +3,16 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::base::ids::{ObjectHash, SegmentName, SnapshotId};
+use crate::base::ids::{ChunkId, ObjectHash, SegmentName, SnapshotId};
 use crate::base::limits;
 use crate::compress::{self, CompressError};
+use crate::crypto::derive::random_bytes;
 use crate::crypto::error::CryptoError;
 use crate::crypto::sealed;
 use crate::crypto::x25519::{Identity, Recipient};
-use crate::index::rows::{BLOCK_ROW_BYTES, BlockRow, CHUNK_ROW_BYTES, ChunkRow, PACK_ROW_BYTES, PackRow};
+use crate::index::rows::{
+    BLOCK_ROW_BYTES, BlockRow, CHUNK_ROW_BYTES, ChunkRow, Location, PACK_ROW_BYTES, PackRow,
+};
 use crate::pack::directory::Directory;
 use crate::pack::padding::pad_with_trailer;
 use crate::store::kind::ObjectKind;
@@ -112,6 +115,13 @@ impl SegmentRows {
         self.chunks.extend(other.chunks.into_iter().map(|row| ChunkRow { block: row.block + blocks, ..row }));
     }
 
+    /// The location of the chunk `id`, once the chunks are sorted.
+    pub fn find(&self, id: &ChunkId) -> Option<Location> {
+        let chunk = &self.chunks[self.chunks.binary_search_by_key(id, |chunk| chunk.id).ok()?];
+        let block = self.blocks.get(chunk.block as usize)?;
+        Location::join(self.packs.get(block.pack as usize)?, block, chunk)
+    }
+
     /// Sorts the chunks; call it before encoding.
     pub fn sort(&mut self) {
         self.chunks.sort_unstable_by_key(|a| a.id);
@@ -210,6 +220,18 @@ fn decode_rows(packs: &[u8], blocks: &[u8], chunks: &[u8]) -> Result<SegmentRows
         return Err("its chunks are not sorted");
     }
     Ok(rows)
+}
+
+/// A name for a segment of `session`. It ends like the session's id, and so like all snapshots of its host.
+pub fn new_name(session: &SnapshotId) -> SegmentName {
+    let mut name = session.0;
+    name[..12].copy_from_slice(&random_bytes::<12>());
+    SegmentName(name)
+}
+
+/// Whether the name suggests that the host of `snapshot` has written the segment.
+pub fn is_of_host(name: &SegmentName, snapshot: &SnapshotId) -> bool {
+    name.0[12..] == snapshot.0[12..]
 }
 
 pub fn segment_key(name: &SegmentName) -> String {

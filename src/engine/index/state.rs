@@ -78,11 +78,14 @@ impl State {
         Ok(best.map(|(_, found)| found))
     }
 
-    /// True if a trusted publisher lists `id` in an intact pack that every host can find.
-    pub fn is_stored(&self, id: &ChunkId) -> Result<bool, Arc<Run>> {
-        self.look_up(id, &mut |publisher, place| {
+    /// An intact pack that every host can find, and in which a trusted publisher lists `id`.
+    pub fn holder(&self, id: &ChunkId) -> Result<Option<PackName>, Arc<Run>> {
+        let mut last = None;
+        let is_found = self.look_up(id, &mut |publisher, place| {
+            last = Some(place.pack);
             self.is_good(&place.pack) && publisher.is_some_and(|one| self.trust.covers(one))
-        })
+        })?;
+        Ok(last.filter(|_| is_found))
     }
 
     pub fn is_good(&self, pack: &PackName) -> bool {

@@ -70,7 +70,7 @@ fn by_name(key: &str) -> Need {
         | ObjectKind::Runbook
         | ObjectKind::Barrier => Need::Needed,
         ObjectKind::Session | ObjectKind::Probe | ObjectKind::EarlyClaim => Need::Garbage,
-        ObjectKind::Aside | ObjectKind::Parity | ObjectKind::Foreign => Need::Optional,
+        ObjectKind::Aside | ObjectKind::Parity | ObjectKind::Lookup | ObjectKind::Foreign => Need::Optional,
         ObjectKind::Slot
         | ObjectKind::Pack
         | ObjectKind::Segment
@@ -99,6 +99,7 @@ pub fn goes_at_once(key: &str) -> bool {
         | ObjectKind::Slot
         | ObjectKind::Probe
         | ObjectKind::Parity
+        | ObjectKind::Lookup
         | ObjectKind::EarlyClaim => false,
         // These are never garbage.
         ObjectKind::Config
@@ -167,6 +168,7 @@ pub fn judge(
             | ObjectKind::Probe
             | ObjectKind::Aside
             | ObjectKind::Parity
+            | ObjectKind::Lookup
             | ObjectKind::Barrier
             | ObjectKind::EarlyClaim
             | ObjectKind::Foreign => continue,
@@ -283,7 +285,7 @@ fn of_contents(
     let packs: HashSet<PackName> = keys.iter().filter_map(|key| pack_name(key)).collect();
     let revoked = kept.visibility.epoch.revoked.iter().map(|key| key.0).collect();
     // Of a chunk's places, those in sight come first.
-    let choice = Choice { condemned: &packs, doomed: &HashSet::new(), revoked, earlier: None };
+    let choice = Choice { condemned: &packs, doomed: &HashSet::new(), revoked, earlier: None, newest: None };
     let snapshots: Vec<Snapshot> = kept.snapshots().cloned().collect();
     let (needed, rest): (HashSet<PackName>, _) = match mark(&survey, &snapshots, &choice, &Silent, interrupt)
     {

@@ -43,6 +43,11 @@ impl BlockCompressor {
         Ok(Self { compressor: Compressor::new(level)?, decompressor: Decompressor::new()? })
     }
 
+    /// See [`Compressor::for_versions`].
+    pub fn for_versions() -> Result<Self, CompressError> {
+        Ok(Self { compressor: Compressor::for_versions()?, decompressor: Decompressor::new()? })
+    }
+
     /// Appends the block `plain` to `out` as one frame, and returns the rows of its `chunks`. The frame is
     /// decompressed over `plain`, which takes no further memory.
     pub fn compress(

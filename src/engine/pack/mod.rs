@@ -5,6 +5,7 @@
 
 pub mod block;
 pub mod directory;
+pub mod grouping;
 pub mod padding;
 pub mod reader;
 pub mod writer;

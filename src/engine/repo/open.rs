@@ -235,11 +235,15 @@ impl Repository {
 
     /// The packs in the store, with their lengths; if `surely`, only those that are on enough replicas.
     pub(super) fn stored_packs(&self, needs_quorum: bool) -> Result<HashMap<PackName, u64>, StoreError> {
-        let listed = if needs_quorum {
-            self.client.list_stored(ObjectKind::Pack.prefix())
-        } else {
-            self.client.list(ObjectKind::Pack.prefix())
-        }?;
+        self.packs_in(ObjectKind::Pack.prefix(), needs_quorum)
+    }
+
+    pub(super) fn packs_in(
+        &self,
+        folder: &str,
+        needs_quorum: bool,
+    ) -> Result<HashMap<PackName, u64>, StoreError> {
+        let listed = if needs_quorum { self.client.list_stored(folder) } else { self.client.list(folder) }?;
         Ok(listed.iter().filter_map(|meta| Some((pack_name(meta.key.as_str())?, meta.size))).collect())
     }
 }

@@ -8,6 +8,8 @@ pub mod cold;
 pub mod damage;
 pub mod extents;
 mod mended;
+mod partial;
+pub mod presence;
 mod salvage;
 mod search;
 mod spans;
@@ -16,7 +18,7 @@ pub mod wear;
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use bytes::Bytes;
 
@@ -110,6 +112,10 @@ pub struct IndexedRepository {
     rescuing: Mutex<()>,
     /// True after searching all packs for chunks that are not in the index.
     searched: Mutex<bool>,
+    /// `None` if the index is whole.
+    partial: Mutex<Option<partial::PartialIndex>>,
+    /// `None` if a backup has listed all packs, or this is no backup.
+    presence: Option<RwLock<presence::Presence>>,
 }
 
 impl IndexedRepository {
@@ -125,6 +131,8 @@ impl IndexedRepository {
             index,
             damage,
             met: Mutex::default(),
+            partial: Mutex::default(),
+            presence: None,
             mendings: Mendings::default(),
             data_key,
             meta_key,
@@ -179,6 +187,10 @@ impl IndexedRepository {
 
     /// The location of a chunk. Searches unindexed packs before reporting the chunk as missing.
     pub fn locate(&self, kind: ChunkKind, id: &ChunkId) -> Result<Location, ReadError> {
+        if let Some(place) = self.find_in_part(kind, id)? {
+            return Ok(place);
+        }
+        self.complete_index()?;
         if let Some(place) = self.find(kind, id)? {
             return Ok(place);
         }

@@ -7,6 +7,7 @@ pub mod clock;
 pub mod engine;
 pub mod made;
 pub mod mass_change;
+pub mod newest;
 pub mod remembered;
 pub mod session;
 pub mod spares;
@@ -47,6 +48,7 @@ use crate::sys::parallel;
 
 /// Minimum number of concurrent snapshot reads: each costs a round trip to the store.
 const READERS: usize = 16;
+const BATCH_RECORDS: usize = 4096;
 pub const SCHEMA: &str = "lifeboat.snapshot/1";
 pub const SIGN_CONTEXT: &str = "snapshot";
 
@@ -431,17 +433,29 @@ pub fn parse_key(key: &str) -> Option<(&str, SnapshotId)> {
 
 /// Picks the snapshots out of `metas`. If an id appears under several hosts, keeps only the host whose hash
 /// the id contains. Older ids are fully random and belong to no host.
-pub(super) fn objects(metas: Vec<ObjectMeta>) -> Vec<(Key, String, SnapshotId)> {
-    let named = |meta: ObjectMeta| {
-        let (host, id) = parse_key(meta.key.as_str())?;
-        Some((meta.key.clone(), host.to_owned(), id))
-    };
+fn keep_records(metas: &mut Vec<ObjectMeta>) {
+    let named = || metas.iter().filter_map(|meta| parse_key(meta.key.as_str()));
+    let mut disputed: HashSet<SnapshotId> =
+        named().filter(|(host, id)| !belongs(host, id)).map(|(_, id)| id).collect();
+    if !disputed.is_empty() {
+        disputed = named()
+            .filter(|(host, id)| disputed.contains(id) && belongs(host, id))
+            .map(|(_, id)| id)
+            .collect();
+    }
+    metas.retain(|meta| {
+        parse_key(meta.key.as_str()).is_some_and(|(host, id)| !disputed.contains(&id) || belongs(host, &id))
+    });
+}
 
-    let mut found: Vec<_> = metas.into_iter().filter_map(named).collect();
-    let owned = found.iter().filter(|(_, host, id)| belongs(host, id)).map(|(.., id)| *id);
-    let owned: HashSet<SnapshotId> = owned.collect();
-    found.retain(|(_, host, id)| belongs(host, id) || !owned.contains(id));
-    found
+/// The key, host and id of each snapshot among `metas`.
+pub(super) fn objects(mut metas: Vec<ObjectMeta>) -> Vec<(Key, String, SnapshotId)> {
+    keep_records(&mut metas);
+    let named = |meta: ObjectMeta| {
+        let (host, id) = parse_key(meta.key.as_str()).map(|(host, id)| (host.to_owned(), id))?;
+        Some((meta.key, host, id))
+    };
+    metas.into_iter().filter_map(named).collect()
 }
 
 /// The object of `snapshot`: signed, compressed, padded, and encrypted for the meta recipient.
@@ -537,30 +551,39 @@ pub(super) fn read_listed(
     metas: Vec<ObjectMeta>,
     earlier: Vec<Listed>,
 ) -> Result<Vec<Listed>, SnapshotError> {
-    let intact = earlier.into_iter().filter(|entry| entry.snapshot.is_ok());
-    let mut earlier: HashMap<String, Listed> =
-        intact.map(|entry| (snapshot_key(&entry.host, &entry.id), entry)).collect();
-    let mut listed = Vec::new();
-    let mut objects = objects(metas);
-    objects.retain(|(key, ..)| earlier.remove(key.as_str()).map(|entry| listed.push(entry)).is_none());
-    let read = parallel::map(client.at_once(objects.len()).max(READERS), &objects, |(key, host, id)| {
-        read_object(client, keyring, key, host, id)
-    });
-    for ((_, host, id), (hash, read)) in objects.into_iter().zip(read) {
-        let snapshot = match read {
-            Err(SnapshotError::Store(StoreError::NotFound { .. })) => continue,
-            Err(SnapshotError::Store(error)) if !error.is_of_one_object() => {
-                return Err(SnapshotError::Store(error));
-            }
-            snapshot => snapshot,
-        };
-        listed.push(Listed { id, host, hash, snapshot });
+    // Records are large and many, so they stay in one vector.
+    let (mut listed, mut objects) = (earlier, objects(metas));
+    let mut unread: HashMap<(SnapshotId, String), Key> =
+        objects.drain(..).map(|(key, host, id)| ((id, host), key)).collect();
+    listed.retain(|entry| entry.snapshot.is_ok() && unread.remove(&(entry.id, entry.host.clone())).is_some());
+    objects.extend(unread.into_iter().map(|((id, host), key)| (key, host, id)));
+    objects.sort_unstable();
+    listed.reserve_exact(objects.len());
+    for batch in objects.chunks(BATCH_RECORDS) {
+        let read = parallel::map(client.at_once(batch.len()).max(READERS), batch, |(key, host, id)| {
+            read_object(client, keyring, key, host, id)
+        });
+        for ((_, host, id), (hash, read)) in batch.iter().zip(read) {
+            let snapshot = match read {
+                Err(SnapshotError::Store(StoreError::NotFound { .. })) => continue,
+                Err(SnapshotError::Store(error)) if !error.is_of_one_object() => {
+                    return Err(SnapshotError::Store(error));
+                }
+                snapshot => snapshot,
+            };
+            listed.push(Listed { id: *id, host: host.clone(), hash, snapshot });
+        }
     }
-    listed.sort_by_key(|entry| match &entry.snapshot {
+    sort(&mut listed);
+    Ok(listed)
+}
+
+/// Oldest first; unreadable ones at the end.
+fn sort(listed: &mut [Listed]) {
+    listed.sort_by_cached_key(|entry| match &entry.snapshot {
         Ok(snapshot) => (0, snapshot.time, snapshot.sequence, entry.id),
         Err(_) => (1, Timestamp::default(), 0, entry.id),
     });
-    Ok(listed)
 }
 
 pub fn object_key(host: &str, id: &SnapshotId) -> Result<Key, StoreError> {

@@ -57,7 +57,9 @@ impl Source for RepositorySource<'_> {
         let mut decoder = Decoder::default();
         for id in self.repository.resolve(list)? {
             let chunk = self.repository.read_chunk(ChunkKind::Meta, &id)?;
-            decoder.push(&chunk).map_err(ReadError::Tree)?.into_iter().try_for_each(&mut *take)?;
+            let entries = decoder.push(&chunk).map_err(ReadError::Tree)?;
+            self.repository.fetch_directories_ahead(&entries);
+            entries.into_iter().try_for_each(&mut *take)?;
         }
         Ok(decoder.finish().map_err(ReadError::Tree)?)
     }
@@ -76,6 +78,10 @@ impl Source for RepositorySource<'_> {
 
     fn locate(&self, id: &ChunkId) -> Result<Location, SourceError> {
         Ok(self.repository.locate(ChunkKind::Data, id)?)
+    }
+
+    fn complete_index(&self) -> Result<bool, SourceError> {
+        Ok(self.repository.complete_index()?)
     }
 
     fn read_plain(&self, pack: &PackRef, plain: Range<u64>) -> Result<Vec<u8>, SourceError> {

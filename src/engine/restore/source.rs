@@ -59,6 +59,11 @@ pub trait Source: Sync {
         Box::new(std::iter::once(self.resolve(list)))
     }
     fn locate(&self, id: &ChunkId) -> Result<Location, SourceError>;
+    /// Returns true if [`Source::locate`] has gone by a part of the index so far, and may now know better.
+    fn complete_index(&self) -> Result<bool, SourceError> {
+        Ok(false)
+    }
+
     /// Fetches and decrypts one range of a data pack's plaintext.
     fn read_plain(&self, pack: &PackRef, plain: Range<u64>) -> Result<Vec<u8>, SourceError>;
     /// Reads the range from another copy of the pack, if there is one for which `is_right` returns true.

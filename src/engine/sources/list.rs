@@ -133,7 +133,7 @@ impl Walk<'_> {
                 continue;
             }
             let next = match (listed.stat.kind, inside.judge_unopened(&listed)) {
-                (FileKind::Dir, Some(reason)) if named.children.is_empty() => Next::Keep(reason),
+                (FileKind::Dir, Some(reason)) if named.children.is_empty() => Next::Keep(reason.into()),
                 (FileKind::Dir, Some(_)) => {
                     found.push(self.root(below, listed, named));
                     continue;
@@ -208,9 +208,9 @@ impl Walk<'_> {
         let real = scanned.dir.path_of(&name);
         let is_mount = || Mounts::of_system().is_ok_and(|mounts| mounts.has(&real));
         let next = if filter.stays_on_one() && is_mount() {
-            Next::Keep(Reason::OtherFileSystem)
+            Next::Keep(Reason::OtherFileSystem.into())
         } else {
-            Next::Closed(SysError::new("look at", &below[..], error))
+            Next::Closed(SysError::new("look at", &below[..], error).into())
         };
         // The owner is unknown, so use the parent directory's metadata.
         let stat = Stat { ino: 0, ..scanned.stat.clone() };

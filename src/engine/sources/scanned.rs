@@ -60,7 +60,7 @@ pub struct Found {
     pub is_source: bool,
 }
 
-/// How an entry is backed up.
+/// How an entry is backed up. The rare cases are boxed, for a directory may have millions of entries.
 #[derive(Debug)]
 pub enum Next {
     /// Not a directory.
@@ -68,9 +68,9 @@ pub enum Next {
     /// A directory, to be listed through this ticket.
     Enter(Arc<Ticket>),
     /// A directory stored without its contents, for the given reason.
-    Keep(Reason),
+    Keep(Box<Reason>),
     /// A directory that cannot be opened.
-    Closed(SysError),
+    Closed(Box<SysError>),
 }
 
 impl Scanned {

@@ -322,6 +322,21 @@ impl Client {
         Ok(false)
     }
 
+    /// Whether any underlying store may have `key` in an archive class, by its last listing, or locks all that is
+    /// needed. Sends no request.
+    pub fn is_archived_or_renewed(&self, key: &Key) -> bool {
+        self.parts().iter().any(|part| {
+            part.archive().is_some_and(|archive| archive.may_be_cold(key))
+                || part.vault().is_some_and(|vault| vault.policy().is_some())
+        })
+    }
+
+    /// Whether any underlying store says that `key` is locked at `now`.
+    pub fn is_locked(&self, key: &Key, now: Timestamp) -> bool {
+        let retention = |part: &Arc<dyn Store>| self.finish(part.vault()?.retention(key, None)).ok()?;
+        self.parts().iter().filter_map(retention).any(|retention| retention.until > now)
+    }
+
     /// When `key` was deleted, if a versioned bucket still holds it; `None` otherwise or if unknown.
     pub fn deleted_at(&self, key: &Key) -> Option<Timestamp> {
         self.parts().iter().find_map(|part| {

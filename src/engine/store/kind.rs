@@ -50,6 +50,8 @@ kinds! {
     Aside = "aside/",
     /// The side file of an object of another kind: its spare copy or its parity.
     Parity = "parity/",
+    /// What `prune` derives from the index and the snapshots, so that readers need not fetch them all.
+    Lookup = "lookup/",
     /// What stops the writers of the first release.
     Barrier = "gc/",
     /// What those writers left on stores without conditional writes.
@@ -99,7 +101,7 @@ pub enum Side {
 pub struct Traits {
     /// It is what was backed up: nothing else can stand in for it, and only a clearance deletes it.
     pub is_data: bool,
-    /// It has no meaning once the command that wrote it has ended.
+    /// Nothing depends on it once the command that wrote it has ended.
     pub is_temporary: bool,
     /// Several hosts may try to create one key, so that one has to win. Other names are used once.
     pub is_contested: bool,
@@ -156,6 +158,8 @@ impl ObjectKind {
             Self::EarlyClaim => Traits { is_temporary: true, ..unlocked },
             // Its object is locked, and `repair` makes it again from that.
             Self::Parity => Traits { is_contested: false, is_bulk: true, rank: Rank::Side, ..unlocked },
+            // Readers do without it, and `prune` makes it again.
+            Self::Lookup => Traits { is_temporary: true, is_contested: false, rank: Rank::Side, ..unlocked },
             Self::Aside | Self::Foreign => unlocked,
         }
     }

@@ -13,6 +13,9 @@ pub fn fair_bytes() -> u64 {
     // The field's type differs between architectures.
     #[allow(clippy::unnecessary_cast)]
     let machine_bytes = (system.totalram as u64).saturating_mul(system.mem_unit.into());
+    // In an LXC container only this file has the limit: the control group that sets it is out of sight.
+    let shown = fs::read_to_string("/proc/meminfo").ok().and_then(|text| field_bytes(&text, "MemTotal:"));
+    let machine_bytes = machine_bytes.min(shown.filter(|bytes| *bytes > 0).unwrap_or(u64::MAX));
     let own = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     (machine_bytes / 4).min(group_bytes(Path::new(GROUPS), &own) / 4 * 3)
 }
@@ -51,6 +54,17 @@ pub fn return_large_buffers() {
 pub fn resident_bytes() -> Option<u64> {
     let pages: u64 = fs::read_to_string("/proc/self/statm").ok()?.split(' ').nth(1)?.parse().ok()?;
     pages.checked_mul(rustix::param::page_size() as u64)
+}
+
+/// The most resident memory that this process has had, if the system reports it.
+pub fn peak_bytes() -> Option<u64> {
+    field_bytes(&fs::read_to_string("/proc/self/status").ok()?, "VmHWM:")
+}
+
+/// The value of a line such as `MemTotal:  524288 kB`.
+fn field_bytes(text: &str, name: &str) -> Option<u64> {
+    let value = text.lines().find_map(|line| line.strip_prefix(name))?;
+    value.strip_suffix("kB")?.trim().parse::<u64>().ok()?.checked_mul(1024)
 }
 
 #[cfg(test)]

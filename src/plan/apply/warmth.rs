@@ -15,6 +15,7 @@ use crate::repo::read::IndexedRepository;
 use crate::restore::cold::warming::{Warming, warm};
 use crate::restore::cold::{ColdCounts, find};
 use crate::restore::repository::RepositorySource;
+use crate::restore::source::SourceError;
 use crate::restore::source::{PackRef, Source as _};
 
 /// Warms up everything that `steps` read; returns whether that was necessary. `note` writes to the journal.
@@ -30,8 +31,7 @@ pub fn see<'s>(
     if names.is_empty() || !source.reports_warmth() && !has_command {
         return Ok(false);
     }
-    let rows = indexed.index().packs();
-    let rows = rows.iter().filter(|row| names.contains(&row.name));
+    let rows = indexed.pack_rows(&names).map_err(SourceError::from)?.into_iter();
     let read: Vec<PackRef> = rows.map(|row| PackRef { name: row.name, sealed_len: row.sealed_len }).collect();
     let mut cold = find(&source, &read)?;
     let counts = ColdCounts::of(&cold);

@@ -13,6 +13,7 @@ use crate::plan::look;
 use crate::plan::packages::install_command;
 use crate::plan::predict::{Load, estimate, method_of, nominal, play, total};
 use crate::restore::repository::RepositorySource;
+use crate::restore::source::SourceError;
 use crate::restore::source::{PackRef, Source as _};
 use crate::store::archive::{ArchiveClass, WarmUpSpeed};
 use crate::text::format::counted;
@@ -81,9 +82,9 @@ fn cold(context: &Context<'_>, content: &Content) -> Result<(Vec<WarmUp>, Option
     if packs.is_empty() || !context.indexed.reports_warmth() {
         return Ok((Vec::new(), None));
     }
+    let rows = context.indexed.pack_rows(&packs).map_err(SourceError::from)?;
     let packs: Vec<PackName> = packs.into_iter().collect();
     let warmth = context.indexed.warmth(&packs).map_err(PlanError::Store)?;
-    let rows = context.indexed.index().packs();
     let bytes = |name: &PackName| rows.iter().find(|row| row.name == *name).map_or(0, |row| row.sealed_len);
     let cold: Vec<(&PackName, ArchiveClass)> =
         packs.iter().zip(warmth).filter_map(|(pack, warmth)| Some((pack, warmth.class()?))).collect();
@@ -149,7 +150,7 @@ fn measured(context: &Context<'_>, content: &Content, place: &str) -> Option<f64
 /// Fetches and decrypts the start of `files`, and returns the slowdown against a reference machine.
 fn measure(context: &Context<'_>, files: &Files) -> Option<f64> {
     let source = RepositorySource::new(context.indexed).ok()?;
-    let rows = context.indexed.index().packs();
+    let rows = context.indexed.pack_rows(&files.packs.iter().map(|used| used.pack).collect()).ok()?;
     let begun = Instant::now();
     let (mut bytes, mut requests) = (0u64, 0u64);
     for used in &files.packs {

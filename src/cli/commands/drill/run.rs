@@ -7,6 +7,7 @@ use crate::base::hex;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::choosing::follow_renames;
+use crate::cli::choosing::read_named;
 use crate::cli::commands::drill::finish::{begun, keep, record_and_notify};
 use crate::cli::commands::drill::fleet::Others;
 use crate::cli::commands::drill::show::objectives;
@@ -30,10 +31,11 @@ use crate::drill::scratch::Scratch;
 use crate::drill::tool_less::{self, Tools};
 use crate::health::objectives::Objectives;
 use crate::plan::file::model::PlanFile;
+use crate::repo::open::prefetch::Purpose;
 use crate::repo::open::{LocalPaths, Repository};
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::choose::{SnapshotList, series};
+use crate::repo::snapshot::choose::series;
 use crate::rescue;
 use crate::rescue::record::Rehearsal;
 use crate::rescue::whole::{is_selected, name_of};
@@ -155,7 +157,8 @@ fn subjects(
     repository: &Repository,
     others: &Others,
 ) -> Result<(Vec<Subject>, Vec<Missing>), Failure> {
-    let mut snapshot_list = SnapshotList::read(repository.client(), repository.keyring())?;
+    let mut snapshot_list =
+        read_named(repository, if args.fleet || args.is_of_all() { &[] } else { &args.names })?;
     if !args.names.is_empty() {
         follow_renames(context, repository, &mut snapshot_list, &args.names);
     }
@@ -269,7 +272,7 @@ fn rehearse(
 ) -> Result<(Repository, Vec<Rehearsal>, bool), Failure> {
     let begun = Instant::now();
     let used = reduced(args, context, choice, &repository, scratch)?;
-    let indexed: IndexedRepository = used.load_index()?;
+    let indexed: IndexedRepository = used.load_for_reading(Purpose::Other)?;
     let opening_seconds = begun.elapsed().as_secs_f64();
     let people = People::new(context.output, args.secret.clone());
     let (progress, host) = (context.output.progress(), notifying::host(context));

@@ -18,6 +18,7 @@ use crate::plan::artefact::Plan;
 use crate::plan::explain::{estimate, verdict};
 use crate::plan::forecast::State;
 use crate::plan::{explain, saved};
+use crate::repo::open::prefetch::Purpose;
 use crate::sys::clock::SystemClock;
 use crate::system::action::task::Cause;
 use crate::text::{escape, format};
@@ -60,7 +61,7 @@ fn execute(
     let interrupt = context.interrupt()?;
     let choice = context.repository(None)?;
     let repository = opening::able(context, None, Role::Restorer, "restoring files")?;
-    let indexed = repository.load_index()?;
+    let indexed = repository.load_for_reading(Purpose::Other)?;
     let safeguards = guarding::safeguards(&choice, context)?;
     let host = notifying::host(context);
     let people = People::new(context.output, args.secret.clone());

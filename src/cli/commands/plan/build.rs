@@ -18,6 +18,7 @@ use crate::plan::explain::{cold, estimate, judgements};
 use crate::plan::file::check::{check, warnings};
 use crate::plan::file::model::PlanFile;
 use crate::plan::saved;
+use crate::repo::open::prefetch::Purpose;
 use crate::schema::mistake;
 use crate::sys::clock::SystemClock;
 use crate::sys::file::read_text;
@@ -72,7 +73,7 @@ pub fn of_file(path: &Path, restart: bool, context: &Context) -> Result<Plan, Fa
 fn made(source: &str, file: &PlanFile, context: &Context) -> Result<Plan, Failure> {
     let interrupt = context.interrupt()?;
     let repository = opening::able(context, None, Role::Restorer, "planning a restore")?;
-    let indexed = repository.load_index()?;
+    let indexed = repository.load_for_reading(Purpose::Other)?;
     let state_dir = context.state_dir()?;
     let past = history(&state_dir)?;
     let progress = context.output.progress();

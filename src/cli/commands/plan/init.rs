@@ -11,6 +11,7 @@ use crate::cli::{choosing, opening, system_state};
 use crate::plan::file::model::TargetKind;
 use crate::plan::init::{Context as Origin, write};
 use crate::repo::layout;
+use crate::repo::open::prefetch::Purpose;
 use crate::repo::snapshot::attachment::KIND_SYSTEM;
 use crate::repo::snapshot::choose::host_of;
 use crate::repo::snapshot::choose::name::{Base, SnapshotName};
@@ -20,7 +21,7 @@ use crate::text::escape;
 
 pub fn run(args: &InitArgs, context: &Context) -> CommandResult {
     let repository = opening::repository(context, None, Role::Restorer)?;
-    let indexed = repository.load_index()?;
+    let indexed = repository.load_for_reading(Purpose::Other)?;
     let interrupt = context.interrupt()?;
     let reading = Reading { repository: &indexed, monitor: &Silent, interrupt, threads: 1 };
     let snapshot = choosing::choose(context, &reading, &args.snapshot, &args.filter)?;

@@ -8,7 +8,7 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::moment;
 use crate::base::time::Clock as _;
 use crate::base::time::Timestamp;
-use crate::cli::choosing::{follow_renames, own_host};
+use crate::cli::choosing::{follow_renames, own_host, read_named};
 use crate::cli::commands::rescue::Args;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
@@ -53,11 +53,12 @@ pub fn ask(
     repository: &Repository,
 ) -> Result<Asked, Failure> {
     let now = SystemClock.now();
-    let mut snapshot_list = SnapshotList::read(repository.client(), repository.keyring())?;
+    let named = begun.map_or(&args.names, |rescue| &rescue.names);
+    let mut snapshot_list = read_named(repository, named)?;
     if let Some(damage) = snapshot_list.damage(|_| true) {
         context.skip(&damage);
     }
-    let named = begun.map_or(&args.names, |rescue| &rescue.names);
+
     follow_renames(context, repository, &mut snapshot_list, named);
     let typed =
         args.before.as_ref().map(|text| moment::parse(text, now).map_err(Failure::usage)).transpose()?;

@@ -128,6 +128,7 @@ fn is_known(key: &str) -> bool {
         | ObjectKind::Runbook
         | ObjectKind::Log
         | ObjectKind::Aside
+        | ObjectKind::Lookup
         | ObjectKind::Parity => true,
         ObjectKind::Probe | ObjectKind::Foreign => false,
     }

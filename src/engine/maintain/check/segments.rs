@@ -6,10 +6,10 @@ use std::collections::{HashMap, HashSet};
 use bytes::Bytes;
 
 use crate::base::error_kind::{ErrorKind, chain};
-use crate::base::ids::{ObjectHash, PackName, SegmentName, SnapshotId};
+use crate::base::ids::{ChunkId, ObjectHash, PackName, SegmentName, SnapshotId};
 use crate::base::limits;
 use crate::base::monitor::Event;
-use crate::index::rows::Location;
+use crate::index::rows::{ChunkRow, Location, Row};
 use crate::index::segment::{Segment, decode_segment, segment_key};
 use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
@@ -51,6 +51,11 @@ pub fn check_segments(
 ) -> Result<Published, CheckError> {
     let (mut sessions, mut described) = (Sessions::new(), HashSet::new());
     let mut is_cache_right = true;
+    let mut cached: HashMap<PackName, u64> = HashMap::new();
+    context
+        .repository
+        .index()
+        .for_each(|id, place| add_row(cached.entry(place.pack).or_default(), id, place));
     let mut is_merged = listing.standing.epoch.settled > 0;
     let bytes = listing.segments.iter().map(|(_, size)| size).sum();
     context.monitor.event(Event::Total { files: listing.segments.len() as u64, bytes });
@@ -59,7 +64,7 @@ pub fn check_segments(
         let key = segment_key(name);
         context.monitor.event(Event::Current(&key));
         if let Some((segment, hash)) = read_segment(context, &key, findings)? {
-            is_cache_right &= compare_with_cache(context, listing, &key, &segment, findings)?;
+            is_cache_right &= compare_with_cache(context, (listing, &cached), &key, &segment, findings)?;
             described.extend(segment.rows.packs.iter().map(|pack| pack.name));
             let header = &segment.header;
             if header.publisher.is_some() {
@@ -118,27 +123,34 @@ fn read_segment(
 /// Checks that the index on this machine, which may come from the cache, agrees with `segment`.
 fn compare_with_cache(
     context: &Context<'_>,
-    listing: &Listing,
+    (listing, cached): (&Listing, &HashMap<PackName, u64>),
     key: &str,
     segment: &Segment,
     findings: &mut Findings,
 ) -> Result<bool, CheckError> {
     let index = context.repository.index();
     let rows = &segment.rows;
-    let mut impossible = 0u64;
-    let mut is_right = true;
+    // `decode_segment` has checked that these rows exist.
+    let pack_of = |chunk: &ChunkRow| rows.blocks[chunk.block as usize].pack as usize;
+    let place_of = |chunk: &ChunkRow| {
+        Location::join(&rows.packs[pack_of(chunk)], &rows.blocks[chunk.block as usize], chunk)
+    };
+    let (mut impossible, mut is_right, mut sums) = (0u64, true, vec![0; rows.packs.len()]);
     for chunk in &rows.chunks {
-        // `decode_segment` has checked that these rows exist.
-        let block = &rows.blocks[chunk.block as usize];
-        let pack = &rows.packs[block.pack as usize];
-        let Some(place) = Location::join(pack, block, chunk) else {
-            impossible += 1;
-            continue;
-        };
-        // Look-ups skip missing packs.
-        if is_right && listing.packs.get(&pack.name) == Some(&pack.sealed_len) {
-            let places = index.places(&chunk.id).map_err(|error| CheckError::Read(error.into()))?;
-            is_right = places.contains(&place);
+        match place_of(chunk) {
+            Some(place) => add_row(&mut sums[pack_of(chunk)], &chunk.id, &place),
+            None => impossible += 1,
+        }
+    }
+    // Look-ups skip missing packs. The sums also differ if several segments describe a pack.
+    let differs = rows.packs.iter().zip(&sums).map(|(pack, sum)| {
+        listing.packs.get(&pack.name) == Some(&pack.sealed_len) && cached.get(&pack.name) != Some(sum)
+    });
+    let differs: Vec<bool> = differs.collect();
+    for chunk in rows.chunks.iter().filter(|chunk| differs[pack_of(chunk)]) {
+        if is_right && let Some(place) = place_of(chunk) {
+            is_right =
+                index.places(&chunk.id).map_err(|error| CheckError::Read(error.into()))?.contains(&place);
         }
     }
     if impossible > 0 {
@@ -146,6 +158,13 @@ fn compare_with_cache(
         findings.damage("segment-damaged", key, what, Remedy::Repair);
     }
     Ok(is_right)
+}
+
+/// Adds a row to the checksum of its pack's rows, which does not depend on their order.
+fn add_row(sum: &mut u64, id: &ChunkId, place: &Location) {
+    let Location { kind, pack_len, block_offset, frame_len, raw_len, offset, len, .. } = *place;
+    let row = Row { id: *id, pack: kind.number().into(), block_offset, frame_len, raw_len, offset, len };
+    *sum = sum.wrapping_add(twox_hash::XxHash3_64::oneshot(&row.encode()) ^ pack_len);
 }
 
 /// Checks that the numbers start at 0 without gaps, and that each segment names the hash of the one before.

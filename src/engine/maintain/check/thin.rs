@@ -57,6 +57,7 @@ fn code(kind: ObjectKind) -> Option<&'static str> {
         | ObjectKind::Runbook
         | ObjectKind::Probe
         | ObjectKind::Aside
+        | ObjectKind::Lookup
         | ObjectKind::Parity
         | ObjectKind::Barrier
         | ObjectKind::EarlyClaim

@@ -4,40 +4,27 @@
 //! chunk is verified against its id. A block whose chunks are all needed keeps its compressed frame, which
 //! saves time and preserves the compression level that the backup chose.
 
-use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
-use crate::base::budget::Budget;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::base::{limits, recycle};
 use crate::compress::{CompressError, DEFAULT_LEVEL, Decompressor, is_self_contained};
-use crate::index::rows::{Location, PackRow};
-use crate::index::segment::SegmentRows;
+use crate::index::rows::Location;
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::segments;
+use crate::maintain::collect::output::Output;
 use crate::pack::block::{BlockCompressor, Summed};
-use crate::pack::directory::Directory;
-use crate::pack::reader::pack_key;
-use crate::pack::writer::PackWriter;
-use crate::repo::open::Repository;
+use crate::pack::grouping::Grouping;
 use crate::repo::open::survey::Survey;
 use crate::repo::read::IndexedRepository;
-use crate::store::client::Pending;
-use crate::store::key::Key;
-use crate::sys::{parallel, process};
+use crate::sys::parallel::{self, lock};
+use crate::sys::process;
 
 /// One read covers the blocks that begin within this many bytes.
 const LOCAL_SPAN_BYTES: u32 = 256 << 10;
 const REMOTE_SPAN_BYTES: u32 = 1 << 20;
 /// Maximum concurrent reads: enough for 150 MB/s at a latency of 50 ms.
 const DOWNLOADS: usize = 8;
-/// Concurrent uploads to a remote store; each holds a whole pack in memory.
-const UPLOADS: usize = 2;
-/// A new pack takes at most this fraction of the repository. Small repositories get smaller packs, which
-/// need less memory now and less rewriting next time.
-const PACKS_MIN: u64 = 256;
-const PACK_MIN_BYTES: u64 = 4 << 20;
 
 /// A chunk to copy, with its current location.
 pub type Moved = (ChunkId, Location);
@@ -51,7 +38,20 @@ pub fn copy(
     interrupt: &Interrupt,
     is_late: &(dyn Fn() -> bool + Sync),
 ) -> Result<Vec<PackName>, CollectError> {
-    let indexed = &survey.indexed;
+    let output = Output::new(survey);
+    copy_to(&output, &survey.indexed, moved, monitor, interrupt, is_late)?;
+    output.finish()
+}
+
+/// Like [`copy`], but leaves it to the caller to finish `output`.
+pub(super) fn copy_to(
+    output: &Output<'_>,
+    indexed: &IndexedRepository,
+    moved: &[Moved],
+    monitor: &dyn Monitor,
+    interrupt: &Interrupt,
+    is_late: &(dyn Fn() -> bool + Sync),
+) -> Result<(), CollectError> {
     let (span_bytes, threads) = if indexed.is_distant() {
         (REMOTE_SPAN_BYTES, DOWNLOADS)
     } else {
@@ -59,9 +59,9 @@ pub fn copy(
     };
     let span = |(_, place): &Moved| (place.kind, place.pack, place.pack_len, place.block_offset / span_bytes);
     let spans: Vec<&[Moved]> = moved.chunk_by(|one, next| span(one) == span(next)).collect();
-    let output = Output::new(survey);
+
     // More threads download than compress, so they share the workers.
-    let workers = (0..process::cpus().min(threads)).map(|_| Worker::new(indexed, &output).map(Mutex::new));
+    let workers = (0..process::cpus().min(threads)).map(|_| Worker::new(indexed, output).map(Mutex::new));
     let workers = workers.collect::<Result<Vec<_>, _>>().map_err(CollectError::Compress)?;
     parallel::try_map(threads, &spans, |span| {
         if interrupt.is_set() {
@@ -79,13 +79,7 @@ pub fn copy(
         monitor.event(Event::Advance { files: span.len() as u64, bytes });
         copied
     })?;
-    workers.iter().try_for_each(|worker| lock(worker).flush())?;
-    output.finish()
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // A panic in any thread ends the whole run.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    workers.iter().try_for_each(|worker| lock(worker).flush())
 }
 
 /// The frames of a span. Empty if they cannot be read: each chunk is then read on its own.
@@ -104,12 +98,14 @@ struct Worker<'a> {
     indexed: &'a IndexedRepository,
     output: &'a Output<'a>,
     compressor: BlockCompressor,
+    versions: BlockCompressor,
     decompressor: Decompressor,
     /// The decompressed block being read.
     old: Vec<u8>,
     /// The block being filled, which `kind` and `chunks` describe.
     new: Vec<u8>,
     kind: ChunkKind,
+    grouping: Grouping,
     chunks: Vec<Summed>,
 }
 
@@ -117,14 +113,27 @@ impl<'a> Worker<'a> {
     fn new(indexed: &'a IndexedRepository, output: &'a Output<'a>) -> Result<Self, CompressError> {
         let (compressor, decompressor) = (BlockCompressor::new(DEFAULT_LEVEL)?, Decompressor::new()?);
         let (old, new, chunks) = Default::default();
-        Ok(Self { indexed, output, compressor, decompressor, old, new, kind: ChunkKind::Data, chunks })
+        let (versions, grouping) = (BlockCompressor::for_versions()?, Grouping::Plain);
+        Ok(Self {
+            indexed,
+            output,
+            versions,
+            grouping,
+            compressor,
+            decompressor,
+            old,
+            new,
+            kind: ChunkKind::Data,
+            chunks,
+        })
     }
 
     fn copy_span(&mut self, span: &[Moved], frames: &[u8]) -> Result<(), CollectError> {
         let first = &span[0].1;
-        if first.kind != self.kind {
+        let lane = (first.kind, Grouping::of(&first.pack));
+        if lane != (self.kind, self.grouping) {
             self.flush()?;
-            self.kind = first.kind;
+            (self.kind, self.grouping) = lane;
         }
         for chunks in span.chunk_by(|(_, one), (_, next)| one.block_offset == next.block_offset) {
             let start = (chunks[0].1.block_offset - first.block_offset) as usize;
@@ -149,11 +158,14 @@ impl<'a> Worker<'a> {
         // A stolen key's frame must not make the other hosts' blocks in the new pack unreadable.
         if is_intact && end == Some(raw_len as usize) && is_self_contained(frame, raw_len as usize) {
             return self.output.push(
-                self.kind,
+                (self.kind, self.grouping),
                 frame,
                 chunks.iter().map(|(id, place)| (*id, place.len)).collect(),
             );
         }
+        // What is left of a family stays together.
+        let is_plain = self.grouping == Grouping::Plain;
+        let max_bytes = if is_plain { limits::BLOCK_TARGET_BYTES } else { limits::BLOCK_TARGET_MAX_BYTES };
         for (id, place) in chunks {
             let start = self.new.len();
             if is_intact {
@@ -166,11 +178,11 @@ impl<'a> Worker<'a> {
             }
             let chunk = Summed::of(&self.new[start..], |plain| self.indexed.id_of(self.kind, plain));
             self.chunks.push(chunk.known_as(id).map_err(CollectError::Compress)?);
-            if self.new.len() >= limits::BLOCK_TARGET_BYTES {
+            if self.new.len() >= max_bytes {
                 self.flush()?;
             }
         }
-        Ok(())
+        if self.new.len() >= limits::BLOCK_TARGET_BYTES { self.flush() } else { Ok(()) }
     }
 
     fn flush(&mut self) -> Result<(), CollectError> {
@@ -178,105 +190,10 @@ impl<'a> Worker<'a> {
             return Ok(());
         }
         let mut frame = Vec::new();
-        let chunks = self.compressor.compress(&mut self.new, &std::mem::take(&mut self.chunks), &mut frame);
+        let compressor =
+            if self.grouping == Grouping::Plain { &mut self.compressor } else { &mut self.versions };
+        let chunks = compressor.compress(&mut self.new, &std::mem::take(&mut self.chunks), &mut frame);
         self.new.clear();
-        self.output.push(self.kind, &frame, chunks.map_err(CollectError::Compress)?)
-    }
-}
-
-/// Collects blocks from all workers into packs, and uploads them.
-struct Output<'a> {
-    repository: &'a Repository,
-    pack_bytes: usize,
-    unpublished: Mutex<Unpublished>,
-}
-
-struct Unpublished {
-    data: PackWriter,
-    meta: PackWriter,
-    /// Uploads in progress, each with the index rows that are added once it has succeeded.
-    uploads: VecDeque<(Pending, PackRow, Directory)>,
-    rows: SegmentRows,
-    written: Vec<PackName>,
-}
-
-impl Unpublished {
-    fn pack(&mut self, kind: ChunkKind) -> &mut PackWriter {
-        if kind == ChunkKind::Data { &mut self.data } else { &mut self.meta }
-    }
-
-    /// Waits until at most `left` uploads are in progress.
-    fn wait(&mut self, left: usize) -> Result<(), CollectError> {
-        while self.uploads.len() > left
-            && let Some((upload, pack, directory)) = self.uploads.pop_front()
-        {
-            upload.wait()?;
-            self.written.push(pack.name);
-            self.rows.add_pack(pack, &directory);
-        }
-        Ok(())
-    }
-}
-
-impl Drop for Unpublished {
-    /// After a failure, no upload may outlive the run. The next run deletes its pack.
-    fn drop(&mut self) {
-        self.uploads.drain(..).for_each(|(upload, ..)| drop(upload.wait()));
-    }
-}
-
-impl<'a> Output<'a> {
-    fn new(survey: &'a Survey) -> Self {
-        let pack_bytes = (survey.stored.values().sum::<u64>() / PACKS_MIN).max(PACK_MIN_BYTES);
-        let pack_bytes = pack_bytes.min(Budget::of_process().pack_bytes() as u64) as usize;
-        let (data, meta) = (PackWriter::create(ChunkKind::Data), PackWriter::create(ChunkKind::Meta));
-        let (uploads, rows, written) = Default::default();
-        let unpublished = Unpublished { data, meta, uploads, rows, written };
-        Self { repository: survey.indexed.repository(), pack_bytes, unpublished: Mutex::new(unpublished) }
-    }
-
-    fn push(&self, kind: ChunkKind, frame: &[u8], chunks: Vec<(ChunkId, u32)>) -> Result<(), CollectError> {
-        let mut state = lock(&self.unpublished);
-        let pack = state.pack(kind);
-        pack.push(frame, chunks.iter().map(|(_, len)| len).sum(), chunks);
-        if pack.is_full(self.pack_bytes) {
-            self.upload(&mut state, kind)?;
-        }
-        if state.rows.chunks.len() >= Budget::of_process().segment_chunks() {
-            self.publish(&mut state)
-        } else {
-            Ok(())
-        }
-    }
-
-    fn upload(&self, state: &mut Unpublished, kind: ChunkKind) -> Result<(), CollectError> {
-        let pack = std::mem::replace(state.pack(kind), PackWriter::create(kind));
-        if pack.is_empty() {
-            return Ok(());
-        }
-        let (client, keyring) = (self.repository.client(), self.repository.keyring());
-        let sealed = pack.finish(keyring.pack_recipient(kind)).map_err(CollectError::Seal)?;
-        let row = PackRow { name: sealed.name, kind, sealed_len: sealed.body.len() as u64 };
-        state.wait(client.at_once(UPLOADS) - 1)?;
-        let upload = client.create_in_background(Key::new(pack_key(&sealed.name))?, sealed.body);
-        state.uploads.push_back((upload, row, sealed.directory));
-        Ok(())
-    }
-
-    fn publish(&self, state: &mut Unpublished) -> Result<(), CollectError> {
-        let mut rows = std::mem::take(&mut state.rows);
-        if rows.packs.is_empty() {
-            return Ok(());
-        }
-        segments::write(self.repository, &mut rows, self.repository.keyring().certificate(), Vec::new())
-    }
-
-    fn finish(&self) -> Result<Vec<PackName>, CollectError> {
-        let mut state = lock(&self.unpublished);
-        self.upload(&mut state, ChunkKind::Data)?;
-        self.upload(&mut state, ChunkKind::Meta)?;
-        state.wait(0)?;
-        self.publish(&mut state)?;
-        Ok(std::mem::take(&mut state.written))
+        self.output.push((self.kind, self.grouping), &frame, chunks.map_err(CollectError::Compress)?)
     }
 }

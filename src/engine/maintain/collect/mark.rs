@@ -10,14 +10,15 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use crate::base::ids::{ChunkId, PackName};
+use crate::base::ids::{ChunkId, PackName, SnapshotId};
 use crate::base::monitor::{Interrupt, Monitor};
 use crate::index::places::{Bits, Place, Places};
 use crate::index::rows::Location;
 use crate::index::run::Broken;
 use crate::index::trust::{Circle, Publisher};
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::walk::{Walk, need};
+use crate::maintain::collect::walk::{Anchor, Walk, need};
+use crate::pack::grouping::Grouping;
 use crate::repo::open::OpenError;
 use crate::repo::open::survey::Survey;
 use crate::repo::read::ReadError;
@@ -38,6 +39,18 @@ pub struct Marked {
     trust: Trust,
     /// Packs with a copy of a chunk that is kept in another pack.
     redundant: HashSet<PackName>,
+    /// For each row, whether one of [`Choice::newest`] needs the chunk.
+    current: Option<Bits>,
+    /// The packs with chunks that only other snapshots need.
+    pub(super) anchors: HashMap<PackName, Anchor>,
+}
+
+/// Which snapshots need a chunk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Use {
+    /// The newest of some job.
+    Current,
+    History,
 }
 
 /// On which packs everybody may rely.
@@ -82,18 +95,25 @@ impl Marked {
         fresh: &HashSet<PackName>,
         interrupt: &Interrupt,
     ) -> Result<BTreeSet<PackName>, CollectError> {
-        let (mut going, mut staying) = (HashSet::new(), Vec::new());
+        let (mut staying, mut is_broken) = (Vec::new(), false);
+        if self.redundant.iter().all(|pack| self.needed.contains_key(pack)) {
+            return Ok(BTreeSet::new());
+        }
         self.for_each_needed(&mut |id, place| {
-            going.extend((!self.needed.contains_key(&place.pack)).then_some(*id))
-        })?;
-        for id in going {
-            let mut copies = self.copies(&id)?;
+            if self.needed.contains_key(&place.pack) {
+                return;
+            }
+            let Ok(mut copies) = self.copies(id) else { return is_broken = true };
             copies.retain(|place| self.needed.contains_key(&place.pack));
             if !copies.iter().any(|place| fresh.contains(&place.pack)) {
-                staying.extend(copies.into_iter().map(|place| (id, place)));
+                staying.extend(copies.into_iter().map(|place| (*id, place)));
             }
+        })?;
+        if is_broken {
+            return Err(CollectError::Cache);
         }
-        staying.sort_unstable_by_key(|(_, place)| (place.pack, place.block_offset));
+        staying.sort_unstable_by_key(|(id, place)| (place.pack, place.block_offset, *id));
+        staying.dedup();
         let blocks: Vec<_> = staying
             .chunk_by(|(_, one), (_, next)| (one.pack, one.block_offset) == (next.pack, next.block_offset))
             .collect();
@@ -151,6 +171,52 @@ impl Marked {
         seen.map_err(|Broken| CollectError::Cache)
     }
 
+    fn use_of_row(&self, row: usize) -> Option<Use> {
+        let is_current = self.current.as_ref().is_none_or(|current| current.is_set(row));
+        self.seen.is_set(row).then_some(if is_current { Use::Current } else { Use::History })
+    }
+
+    /// Who needs the chunk `id`, if the index has it at `location`.
+    pub(super) fn use_of(&self, id: &ChunkId, location: &Location) -> Result<Option<Use>, CollectError> {
+        let mut found = Vec::new();
+        self.places.find(id, &mut found).map_err(|Broken| CollectError::Cache)?;
+        Ok(found
+            .iter()
+            .find(|place| place.location == *location)
+            .and_then(|place| self.use_of_row(place.row)))
+    }
+
+    /// Calls `see` for every place of every needed chunk.
+    pub(super) fn for_each_use(&self, see: &mut dyn FnMut(&Location, Use)) -> Result<(), CollectError> {
+        let seen = self.places.for_each(&mut |row, _, place| {
+            self.use_of_row(row).into_iter().for_each(|used| see(place, used))
+        });
+        seen.map_err(|Broken| CollectError::Cache)
+    }
+
+    /// Corrects the bytes in use of regrouped packs. The versions in a block share most of their bytes, so the
+    /// first that go free little: half of them an eighth of the block, nine of ten about three quarters.
+    fn reckon_families(&mut self) -> Result<(), CollectError> {
+        let is_grouped = |pack: &PackName| Grouping::of(pack) != Grouping::Plain;
+        if !self.needed.keys().any(is_grouped) {
+            return Ok(());
+        }
+        let mut unneeded: HashMap<(PackName, u32, u32), f64> = HashMap::new();
+        let seen = self.places.for_each(&mut |row, _, place| {
+            if is_grouped(&place.pack) && !self.seen.is_set(row) {
+                *unneeded.entry((place.pack, place.block_offset, place.frame_len)).or_default() +=
+                    f64::from(place.len) / f64::from(place.raw_len.max(1));
+            }
+        });
+        seen.map_err(|Broken| CollectError::Cache)?;
+        for ((pack, _, frame_len), share) in unneeded {
+            self.needed
+                .entry(pack)
+                .and_modify(|used| *used += (f64::from(frame_len) * (share - share.powi(3))) as u64);
+        }
+        Ok(())
+    }
+
     /// Packs with at least one chunk that no snapshot needs, or that is kept elsewhere.
     pub fn wasteful(&self) -> Result<HashSet<PackName>, CollectError> {
         let mut wasteful = &self.redundant - &self.trust.doubted;
@@ -194,6 +260,8 @@ pub struct Choice<'a> {
     pub revoked: HashSet<[u8; 32]>,
     /// An earlier marking of the same snapshots, which saves reading their trees again.
     pub earlier: Option<&'a Marked>,
+    /// The snapshots whose chunks are told from the rest, for regrouping.
+    pub newest: Option<&'a HashSet<SnapshotId>>,
 }
 
 /// Finds the packs that `snapshots` need.
@@ -207,7 +275,7 @@ pub fn mark(
     let index = survey.indexed.index();
     let begin = || {
         let places = index.all_places().map_err(OpenError::Index)?;
-        Ok::<_, CollectError>(Walk::new(survey, snapshots, choice.doomed, places, (monitor, interrupt)))
+        Ok::<_, CollectError>(Walk::new(survey, choice.doomed, places, (monitor, interrupt)))
     };
     let mut walk = begin()?;
     let mut needed = match choice.earlier.map(|earlier| walk.repeat(&earlier.places, &earlier.seen)) {
@@ -215,15 +283,18 @@ pub fn mark(
         // A chunk has vanished since; only the trees tell which file it belongs to.
         Some(None) => {
             walk = begin()?;
-            walk.run()?
+            walk.run(snapshots, choice.newest)?
         }
-        None => walk.run()?,
+        None => walk.run(snapshots, choice.newest)?,
     };
     let trust = Trust { doubted: index.doubted(), revoked: choice.revoked.clone() };
     let redundant =
         if walk.has_several() { walk.choose(&trust, choice.condemned, &mut needed)? } else { HashSet::new() };
-    let Walk { places, seen, .. } = walk;
-    Ok(Marked { needed, places, seen, trust, redundant })
+    let anchors = walk.take_anchors();
+    let Walk { places, seen, current, .. } = walk;
+    let mut marked = Marked { needed, places, seen, trust, redundant, current, anchors };
+    marked.reckon_families()?;
+    Ok(marked)
 }
 
 impl Walk<'_> {
@@ -256,7 +327,13 @@ impl Walk<'_> {
     ) -> HashSet<PackName> {
         found.sort_by_key(|Place { location: Location { pack, .. }, .. }| {
             let is_condemned = condemned.contains(pack);
-            (trust.doubted.contains(pack), is_condemned, !needed.contains_key(pack), *pack)
+            (
+                trust.doubted.contains(pack),
+                is_condemned,
+                !needed.contains_key(pack),
+                Grouping::of(pack),
+                *pack,
+            )
         });
         if let Some(place) = found.iter().find(|place| trust.is_enough(place)) {
             need(needed, &place.location);

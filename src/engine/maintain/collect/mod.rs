@@ -9,11 +9,15 @@ pub(super) mod copier;
 pub mod error;
 mod live;
 pub mod log;
+mod lookup;
 pub mod mark;
 mod orphans;
+mod output;
+pub mod regroup;
 pub mod repack;
 pub mod replicas;
 pub mod report;
+mod rewrite;
 pub mod segments;
 mod sweep;
 mod walk;
@@ -28,6 +32,7 @@ use crate::base::time::Clock;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::live::Live;
 use crate::maintain::collect::mark::{Choice, Marked, mark};
+use crate::maintain::collect::regroup::RegroupLimits;
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::{CollectReport, Ending};
 use crate::maintain::collect::segments::Needless;
@@ -38,7 +43,7 @@ use crate::repo::open::survey::Survey;
 use crate::repo::snapshot::Listed;
 use crate::repo::validity::epoch::{Epoch, ListName, Step};
 use crate::repo::validity::epoch_store::{self, EpochError, Newest};
-use crate::store::error::StoreError;
+
 use crate::store::kind::ObjectKind;
 
 #[derive(Clone, Copy)]
@@ -62,6 +67,8 @@ pub struct CollectOptions {
     pub max_time: Option<Duration>,
     /// Rewrite wasteful packs; needs a restorer's key.
     pub repack: Option<RepackLimits>,
+    /// Put old versions of the same data side by side, if the key can read them.
+    pub regroup: Option<RegroupLimits>,
     /// Take over from the machine that has collected so far, if the store allows only one.
     pub takes_over: bool,
     /// Fail with [`CollectError::Replaced`] rather than delete a snapshot that an incomplete one replaces.
@@ -266,7 +273,8 @@ impl<'a> Run<'a> {
         if let Some(damaged) = survey.indexed.index().damaged().first() {
             return Err(CollectError::Segment { name: damaged.name, what: damaged.error.to_string() });
         }
-        let choice = Choice { condemned, doomed, revoked: live.revoked(), earlier };
+        let newest = self.regrouping().map(|_| regroup::lots::newest(&live.kept.shown));
+        let choice = Choice { condemned, doomed, revoked: live.revoked(), earlier, newest: newest.as_ref() };
         let marked = mark(&survey, &live.kept.shown, &choice, monitor, interrupt)?;
         if let Some(name) =
             mendable.iter().find(|name| marked.needed.contains_key(name) && !self.options.only_deletes)
@@ -275,14 +283,6 @@ impl<'a> Run<'a> {
         }
         self.vouched = survey.indexed.index().vouched();
         Ok((survey, marked))
-    }
-
-    /// The packs to rewrite.
-    fn wasteful(&self, survey: &Survey, marked: &Marked) -> Result<HashSet<PackName>, CollectError> {
-        let Some(limits) = self.options.repack.filter(|_| !self.report.lacked_room) else {
-            return Ok(HashSet::new());
-        };
-        Ok(repack::choose(&survey.stored, &marked.needed, &marked.wasteful()?, &limits))
     }
 
     /// Reports what a run would do, without the snapshots `forgotten`.
@@ -319,28 +319,8 @@ impl<'a> Run<'a> {
     /// Condemns the packs that no snapshot needs, if there is anything to collect or to record.
     fn condemn(&mut self, newest: &Newest, has_begun: &mut bool) -> Result<bool, CollectError> {
         let live = self.live_to_judge_packs()?;
-        let (mut survey, mut marked) = self.mark(&live, &HashSet::new(), &HashSet::new(), None)?;
-        let Context { repository, monitor, interrupt, .. } = self.context;
-        let wasteful = self.wasteful(&survey, &marked)?;
-        if !wasteful.is_empty() {
-            match repack::repack(&survey, &marked, &wasteful, monitor, interrupt, &|| self.is_late()) {
-                Ok(written) => self.fresh.extend(written),
-                // Deleting whole packs still works, and makes room for the next run.
-                Err(CollectError::Store(StoreError::Full { .. })) => self.report.lacked_room = true,
-                Err(error) => return Err(error),
-            }
-            let before = std::mem::take(&mut survey.stored);
-            (survey, marked) = self.mark(&live, &wasteful, &HashSet::new(), Some(&marked))?;
-            // A repack that failed has not returned the names of its packs.
-            let is_own = |name| self.report.lacked_room || self.fresh.contains(name);
-            let new = survey.stored.iter().filter(|(name, _)| !before.contains_key(name) && is_own(*name));
-            let sides = repository.pack_sides();
-            self.report.bytes_written +=
-                new.map(|(name, size)| size + sides.get(name).unwrap_or(&0)).sum::<u64>();
-        }
-        self.report.damaged.extend(marked.keep_intact_copies(&survey, &self.fresh, interrupt)?);
-        let emptied = wasteful.iter().filter(|name| !marked.needed.contains_key(name));
-        self.report.packs_repacked += emptied.count() as u64;
+        let (survey, marked) = self.mark_and_rewrite(&live)?;
+        let repository = self.context.repository;
         let stored = &survey.stored;
         self.report.measure(stored, &marked)?;
         // A backup that was suspended while its packs were deleted may have added them to the index since.
@@ -490,7 +470,11 @@ impl<'a> Run<'a> {
                 )
             },
         );
-        decisions.and(sessions).and(epochs)
+        decisions.and(sessions).and(epochs)?;
+        if !self.options.only_deletes && self.report.ending != Ending::OutOfTime {
+            lookup::renew(context.repository, live);
+        }
+        Ok(())
     }
 }
 

@@ -11,6 +11,7 @@ use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::maintain::collect::copier::{self, Moved};
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::mark::Marked;
+use crate::pack::grouping::Grouping;
 use crate::repo::open::survey::Survey;
 
 #[derive(Clone, Copy, Debug)]
@@ -32,7 +33,13 @@ pub fn choose(
     let size_of = |name: &PackName| stored.get(name).copied().unwrap_or(0);
     let unused = |(name, used): (&PackName, &u64)| {
         let used = if wasteful.contains(name) { *used } else { u64::MAX };
-        (size_of(name).saturating_sub(used), size_of(name), *name)
+        (
+            size_of(name)
+                .saturating_sub(used)
+                .max(u64::from(wasteful.contains(name) && Grouping::of(name) != Grouping::Plain)),
+            size_of(name),
+            *name,
+        )
     };
     let mut packs: Vec<(u64, u64, PackName)> = needed.iter().map(unused).collect();
     let kept: u64 = packs.iter().map(|(_, size, _)| size).sum();
@@ -56,11 +63,11 @@ pub fn choose(
 }
 
 /// Copies the needed chunks of the packs `chosen` to new packs until `is_late`, and publishes them.
-/// Returns their names.
+/// Returns their names. No chunk is left to a pack that is `going`.
 pub fn repack(
     survey: &Survey,
     marked: &Marked,
-    chosen: &HashSet<PackName>,
+    (chosen, going): (&HashSet<PackName>, &HashSet<PackName>),
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
     is_late: &(dyn Fn() -> bool + Sync),
@@ -77,7 +84,7 @@ pub fn repack(
     // must not be written once more, or it stays twice for ever.
     let (mut seen, mut once) = (HashSet::new(), Vec::new());
     for one in moved {
-        if seen.insert(one.0) && !marked.is_elsewhere(&one.0, &survey.stored, chosen)? {
+        if seen.insert(one.0) && !marked.is_elsewhere(&one.0, &survey.stored, going)? {
             once.push(one);
         }
     }

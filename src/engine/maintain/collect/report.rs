@@ -48,6 +48,8 @@ pub struct CollectReport {
     pub damaged: BTreeSet<PackName>,
     /// Wasteful packs whose needed part was rewritten.
     pub packs_repacked: u64,
+    /// Packs that were rewritten so that old versions of the same data lie side by side.
+    pub packs_regrouped: u64,
     /// Packs that could not be deleted yet.
     pub packs_left: u64,
     /// Files of the log of databases that no window of recovery needs, and their size.

@@ -33,7 +33,18 @@ struct Tree {
     snapshot: SnapshotId,
 }
 
+/// Where the walk first met a pack of contents.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Anchor {
+    pub path: Vec<u8>,
+    /// How far into the file, in millionths.
+    pub position: usize,
+    pub snapshot: SnapshotId,
+}
+
+#[derive(Default)]
 struct Work {
+    anchors: HashMap<PackName, Anchor>,
     todo: Vec<Tree>,
     /// Threads that are reading a directory, and may find others in it.
     busy: usize,
@@ -55,6 +66,8 @@ pub(super) struct Walk<'a> {
     /// For the first row of a chunk: whether several packs contain that chunk.
     pub(super) several: Bits,
     has_several: AtomicBool,
+    /// For each row: whether the newest snapshot of a job needs the chunk. Set once those have been read.
+    pub(super) current: Option<Bits>,
     /// Trees and lists of several chunks that have been marked.
     lists: Mutex<HashSet<(EntryKind, [u8; 16])>>,
     /// Hashes of recently marked tree lines.
@@ -79,6 +92,7 @@ impl From<ReadError> for Unmarked {
 #[derive(Default)]
 struct Notes {
     found: Vec<Place>,
+    anchors: HashMap<PackName, Anchor>,
     needed: HashMap<PackName, u64>,
 }
 
@@ -100,16 +114,10 @@ impl Drop for Turn<'_> {
 impl<'a> Walk<'a> {
     pub(super) fn new(
         survey: &'a Survey,
-        snapshots: &[Snapshot],
         doomed: &'a HashSet<PackName>,
         places: Places,
         (monitor, interrupt): (&'a dyn Monitor, &'a Interrupt),
     ) -> Self {
-        monitor.event(Event::Total { files: snapshots.len() as u64, bytes: 0 });
-        // `snapshot::decode` refuses a record without a root.
-        let root = |snapshot: &Snapshot| snapshot.root.read().unwrap_or_default();
-        let tree = |one: &Snapshot| Tree { list: root(one), path: Vec::new(), snapshot: one.id };
-        let todo = snapshots.iter().rev().map(tree).collect();
         let bits = || Bits::new(places.rows());
         let (walked, seen, several) = (bits(), bits(), bits());
         Self {
@@ -124,7 +132,8 @@ impl<'a> Walk<'a> {
             has_several: AtomicBool::new(false),
             lists: Mutex::default(),
             lines: Mutex::default(),
-            work: Mutex::new(Work { todo, busy: 0, needed: HashMap::new(), failure: None }),
+            current: None,
+            work: Mutex::default(),
             changed: Condvar::new(),
         }
     }
@@ -140,7 +149,36 @@ impl<'a> Walk<'a> {
     }
 
     /// Reads all trees. Returns the packs that are the only place of a needed chunk, with the bytes in use.
-    pub(super) fn run(&self) -> Result<HashMap<PackName, u64>, CollectError> {
+    /// With the `newest` snapshots, notes what they need, and where the other chunks belong.
+    pub(super) fn run(
+        &mut self,
+        snapshots: &[Snapshot],
+        newest: Option<&HashSet<SnapshotId>>,
+    ) -> Result<HashMap<PackName, u64>, CollectError> {
+        self.monitor.event(Event::Total { files: snapshots.len() as u64, bytes: 0 });
+        let (first, rest): (Vec<_>, Vec<_>) =
+            snapshots.iter().partition(|one| newest.is_some_and(|ids| ids.contains(&one.id)));
+        self.read_all(&first);
+        self.current = newest.map(|_| self.seen.copy());
+        self.read_all(&rest);
+        self.survey.indexed.release_blocks();
+        let mut work = self.work();
+        work.failure.take().map_or_else(|| Ok(std::mem::take(&mut work.needed)), Err)
+    }
+
+    /// The packs with chunks that only older snapshots need.
+    pub(super) fn take_anchors(&self) -> HashMap<PackName, Anchor> {
+        std::mem::take(&mut self.work().anchors)
+    }
+
+    fn read_all(&self, snapshots: &[&Snapshot]) {
+        // `snapshot::decode` refuses a record without a root.
+        let tree = |one: &&Snapshot| Tree {
+            list: one.root.read().unwrap_or_default(),
+            path: Vec::new(),
+            snapshot: one.id,
+        };
+        self.work().todo = snapshots.iter().rev().map(tree).collect();
         let is_distant = self.survey.indexed.is_distant();
         self.survey.indexed.expect_all_trees();
         self.read_trees(if is_distant { 0 } else { ALONE });
@@ -157,9 +195,6 @@ impl<'a> Walk<'a> {
                 },
             );
         }
-        self.survey.indexed.release_blocks();
-        let mut work = self.work();
-        work.failure.take().map_or_else(|| Ok(std::mem::take(&mut work.needed)), Err)
     }
 
     /// Like [`Self::run`], but takes the needed chunks from an earlier marking of the same snapshots. Returns
@@ -193,6 +228,11 @@ impl<'a> Walk<'a> {
         }
         let mut work = self.work();
         notes.needed.into_iter().for_each(|(pack, used)| *work.needed.entry(pack).or_default() += used);
+        for (pack, anchor) in notes.anchors {
+            if work.anchors.get(&pack).is_none_or(|other| anchor < *other) {
+                work.anchors.insert(pack, anchor);
+            }
+        }
     }
 
     fn next(&self) -> Option<Tree> {
@@ -232,7 +272,11 @@ impl<'a> Walk<'a> {
                     below.push(Tree { list: entry.chunks, path, snapshot: *snapshot });
                 }
                 EntryKind::File => {
-                    let marked = self.file(&entry.chunks, notes);
+                    let marked = self.file(&entry.chunks, notes, &|position| Anchor {
+                        path: path_of_entry(),
+                        position,
+                        snapshot: *snapshot,
+                    });
                     marked.map_err(|error| explain(error, snapshot, &path_of_entry()))?;
                 }
                 _ => {}
@@ -285,14 +329,39 @@ impl<'a> Walk<'a> {
         }
     }
 
-    fn file(&self, list: &ChunkList, notes: &mut Notes) -> Result<(), Unmarked> {
-        let kind = if list.indirect { ChunkKind::Meta } else { ChunkKind::Data };
-        for id in &list.ids {
-            self.chunk(kind, id, notes)?;
+    fn file(
+        &self,
+        list: &ChunkList,
+        notes: &mut Notes,
+        anchor: &dyn Fn(usize) -> Anchor,
+    ) -> Result<(), Unmarked> {
+        if !list.indirect {
+            return self.contents(&list.ids, notes, anchor);
         }
-        if list.indirect && self.is_new(EntryKind::File, list) {
-            for id in self.survey.indexed.resolve(list)? {
-                self.chunk(ChunkKind::Data, &id, notes)?;
+        for id in &list.ids {
+            self.chunk(ChunkKind::Meta, id, notes)?;
+        }
+        if self.is_new(EntryKind::File, list) {
+            self.contents(&self.survey.indexed.resolve(list)?, notes, anchor)?;
+        }
+        Ok(())
+    }
+
+    fn contents(
+        &self,
+        ids: &[ChunkId],
+        notes: &mut Notes,
+        anchor: &dyn Fn(usize) -> Anchor,
+    ) -> Result<(), Unmarked> {
+        for (at, id) in ids.iter().enumerate() {
+            let row = self.chunk(ChunkKind::Data, id, notes)?;
+            if self.current.as_ref().is_some_and(|current| !current.is_set(row)) {
+                for place in &notes.found {
+                    notes
+                        .anchors
+                        .entry(place.location.pack)
+                        .or_insert_with(|| anchor(at.saturating_mul(1_000_000) / ids.len()));
+                }
             }
         }
         Ok(())

@@ -36,6 +36,7 @@ pub fn common(place: &Place) -> Result<Vec<Key>, LockError> {
             ObjectKind::Session
             | ObjectKind::Probe
             | ObjectKind::Aside
+            | ObjectKind::Lookup
             | ObjectKind::Parity
             | ObjectKind::Barrier
             | ObjectKind::EarlyClaim

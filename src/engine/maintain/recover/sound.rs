@@ -44,6 +44,7 @@ fn is_reused(kind: ObjectKind) -> bool {
         | ObjectKind::Evidence
         | ObjectKind::Log
         | ObjectKind::Aside
+        | ObjectKind::Lookup
         | ObjectKind::Barrier
         | ObjectKind::Foreign => false,
     }
@@ -109,6 +110,7 @@ pub(super) fn verify(
         ObjectKind::Config | ObjectKind::Generation | ObjectKind::Slot | ObjectKind::Pack => false,
         ObjectKind::Probe
         | ObjectKind::Aside
+        | ObjectKind::Lookup
         | ObjectKind::Barrier
         | ObjectKind::EarlyClaim
         | ObjectKind::Foreign => false,

@@ -7,7 +7,7 @@ pub mod error;
 pub mod known;
 pub mod restic;
 pub mod tar;
-mod trees;
+pub mod trees;
 
 use serde::Serialize;
 

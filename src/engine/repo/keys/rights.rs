@@ -57,7 +57,7 @@ fn rights(kind: ObjectKind) -> &'static [Right] {
             (Restorer, "EndSessions", "*"),
         ],
         ObjectKind::Epoch => &[(Writer, "Read", "*"), ADD, COLLECT, VOUCH],
-        ObjectKind::Decision | ObjectKind::Probe => &[ADD, COLLECT],
+        ObjectKind::Decision | ObjectKind::Probe | ObjectKind::Lookup => &[ADD, COLLECT],
         ObjectKind::HostNote => &[(Writer, "Add", "HOST/*"), ADD, COLLECT, (Restorer, "MarkHosts", "*")],
         ObjectKind::Evidence => &[
             (Writer, "Read", "checks/damage/*"),

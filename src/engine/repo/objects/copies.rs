@@ -113,6 +113,7 @@ pub fn verdict(
         ObjectKind::Session
         | ObjectKind::Probe
         | ObjectKind::Aside
+        | ObjectKind::Lookup
         | ObjectKind::Barrier
         | ObjectKind::EarlyClaim
         | ObjectKind::Foreign => Verdict::Unknown,

@@ -13,7 +13,7 @@ use crate::sys::file::{atomic_replace, create_private_dir, read_bounded};
 const CACHE_MAX_BYTES: u64 = 1 << 30;
 
 /// The contents of the cache file `name`; empty if it is missing or has changed.
-pub(in crate::repo) fn cached<T: DeserializeOwned + Default>(repository: &Repository, name: &str) -> T {
+pub(crate) fn cached<T: DeserializeOwned + Default>(repository: &Repository, name: &str) -> T {
     let bytes = read_bounded(&repository.cache_dir().join(name), CACHE_MAX_BYTES).unwrap_or_default();
     let parts = bytes.split_at_checked(blake3::OUT_LEN);
     let intact = parts.filter(|(hash, json)| blake3::hash(json).as_bytes() == *hash);
@@ -21,7 +21,7 @@ pub(in crate::repo) fn cached<T: DeserializeOwned + Default>(repository: &Reposi
 }
 
 /// Writes the cache file `name`. A failure only costs requests next time.
-pub(in crate::repo) fn cache(repository: &Repository, name: &str, value: &impl Serialize) {
+pub(crate) fn cache(repository: &Repository, name: &str, value: &impl Serialize) {
     // These types can always be serialised.
     let json = serde_json::to_vec(value).unwrap_or_default();
     let directory = repository.cache_dir();

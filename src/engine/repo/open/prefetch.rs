@@ -48,19 +48,20 @@ pub fn beside_key(client: &Client, state: &Path, config: &Config, purpose: Purpo
     let heads = heads.iter().filter_map(|(host, head)| Key::new(snapshot_key(host, &head.id)).ok());
     heads.take(HEADS_MAX).for_each(|key| client.prefetch(Read::Stat(key)));
     let damage = damage::directory();
-    let spares = format!("{}{}", side::PREFIX, ObjectKind::Snapshot.prefix());
+
     let prefixes: &[&str] = match purpose {
         Purpose::Backup => &[ObjectKind::Segment.prefix(), &damage],
-        Purpose::Restore => &[
-            ObjectKind::Segment.prefix(),
-            &damage,
-            ObjectKind::Pack.prefix(),
-            epoch::PREFIX,
-            DECISIONS_PREFIX,
-            ObjectKind::Snapshot.prefix(),
-            &spares,
-        ],
+        Purpose::Restore => &[ObjectKind::Segment.prefix(), &damage, epoch::PREFIX, DECISIONS_PREFIX],
         Purpose::Other => &[],
     };
     prefixes.iter().for_each(|prefix| client.prefetch(Read::List((*prefix).into())));
+}
+
+/// Starts the listings that only a small repository is asked for.
+pub(super) fn beside_small_index(client: &Client, purpose: Purpose) {
+    if purpose == Purpose::Restore {
+        for above in ["", side::PREFIX] {
+            client.prefetch(Read::List(format!("{above}{}", ObjectKind::Snapshot.prefix())));
+        }
+    }
 }

@@ -5,15 +5,15 @@ use std::collections::{HashMap, HashSet};
 
 use crate::base::ids::PackName;
 use crate::base::time::Timestamp;
-use crate::index::cache::Index;
-use crate::index::fetch::Segments;
-use crate::index::rows::PackRow;
+use crate::index::cache::{Index, gone_packs};
+use crate::index::fetch::{self, Segments};
 use crate::index::segment::Segment;
 use crate::index::trust::Trust;
 use crate::repo::keys::publisher::verify_segment;
-use crate::repo::open::{OpenError, Repository};
+use crate::repo::open::{OpenError, Repository, prefetch};
 use crate::repo::read::IndexedRepository;
 use crate::repo::read::damage::{self, KnownDamage};
+use crate::repo::read::presence::Presence;
 use crate::repo::snapshot::session::{Announced, Session, SessionError};
 use crate::repo::validity::epoch_store;
 use crate::sys::process::beside;
@@ -52,6 +52,29 @@ impl Repository {
         Ok(self.survey_all()?.indexed)
     }
 
+    /// Like [`Self::load_index`], for a command that chooses snapshots and only reads them: a large index is fetched as
+    /// far as it is needed. Whoever asks the index itself has to call [`IndexedRepository::complete_index`] first.
+    pub fn load_for_reading(self, purpose: prefetch::Purpose) -> Result<IndexedRepository, OpenError> {
+        let load = || {
+            let segments = self.segments();
+            let listed = segments.list()?;
+            let (directory, trust) = (self.cache_dir().join("index"), Trust::of(self.keyring().publisher()));
+            let index = Index::of_cache(segments, &listed, &directory, trust, self.listener().clone());
+            if fetch::is_large(&listed) {
+                return Ok((index, Some(listed)));
+            }
+            prefetch::beside_small_index(self.client(), purpose);
+            let (stored, loaded) = beside(|| self.stored_packs(false), || index.load(&listed, &|_| true));
+            loaded?;
+            index.keep_stored(&index.packs(), &stored.map_err(OpenError::Store)?);
+            Ok::<_, OpenError>((index, None))
+        };
+        let (damage, loaded) = beside(|| damage::load(&self), load);
+        let (index, unread) = loaded?;
+        index.doubt(damage.packs.keys().copied());
+        Ok(IndexedRepository::new(self, index, damage).fetching_on_demand(unread))
+    }
+
     /// Like [`Self::load_index`], but also returns the packs present on any replica.
     pub fn survey_all(self) -> Result<Survey, OpenError> {
         self.survey_of(&HashSet::new(), false)
@@ -69,7 +92,7 @@ impl Repository {
             || beside(|| damage::load(&self), || self.stored_packs(needs_quorum).map_err(OpenError::Store));
         let (index, (damage, stored)) = beside(|| self.open_index(), rest);
         let (index, stored) = (index?, stored?);
-        Ok(Survey { indexed: self.combine_with_listing(index, &stored, doomed, damage).0, stored })
+        Ok(Survey { indexed: self.combine_with_listing(index, Some(&stored), doomed, damage).0, stored })
     }
 
     /// Combines the index with the listing, so that look-ups ignore missing and `excluded` packs. Also
@@ -78,29 +101,37 @@ impl Repository {
     fn combine_with_listing(
         self,
         index: Index,
-        stored: &HashMap<PackName, u64>,
+        stored: Option<&HashMap<PackName, u64>>,
         excluded: &HashSet<PackName>,
         damage: KnownDamage,
     ) -> (IndexedRepository, Vec<PackName>) {
-        let packs = index.packs();
-        let is_misfit = |pack: &&PackRow| stored.get(&pack.name).is_some_and(|len| *len != pack.sealed_len);
-        index.disregard(packs.iter().filter(is_misfit).copied());
-        let mut bad = gone_packs(&packs, stored);
-        index.exclude(&bad);
+        let mut bad = stored.map(|stored| index.keep_stored(&index.packs(), stored)).unwrap_or_default();
         index.exclude(&excluded.iter().copied().collect::<Vec<_>>());
         index.doubt(damage.packs.keys().copied());
         let relied_on = index.relied_on();
         bad.retain(|name| relied_on.contains(name));
-        bad.extend(damage.packs.keys().filter(|name| stored.contains_key(name)));
+        bad.extend(damage.packs.keys().filter(|name| stored.is_none_or(|stored| stored.contains_key(name))));
         bad.retain(|name| !excluded.contains(name));
         (IndexedRepository::new(self, index, damage), bad)
     }
 
     /// Begins a session of `host` and loads its index. Also returns the packs that are lost or damaged.
     pub fn begin_session(self, host: &str, now: Timestamp) -> Result<Begun, OpenError> {
+        self.begin(host, now, true)
+    }
+
+    /// Like [`Self::begin_session`], but where there are many packs, a loss is noticed only when
+    /// [`IndexedRepository::is_stored`] would rely on the pack.
+    pub fn begin_backup(self, host: &str, now: Timestamp) -> Result<Begun, OpenError> {
+        let folders = Presence::folders_worth_listing(&self);
+        let (session, indexed, bad) = self.begin(host, now, folders.is_none())?;
+        Ok((session, indexed.listing_on_demand(folders), bad))
+    }
+
+    fn begin(self, host: &str, now: Timestamp, lists_packs: bool) -> Result<Begun, OpenError> {
         let mut before = None;
         loop {
-            let (session, indexed, bad) = self.clone().try_session(host, now)?;
+            let (session, indexed, bad) = self.clone().try_session(host, now, lists_packs)?;
             let is_known = |pack: &PackName| indexed.damage().packs.contains_key(pack);
             if bad.iter().all(is_known) || !self.client().away().is_empty() {
                 return Ok((session, indexed, bad));
@@ -120,12 +151,15 @@ impl Repository {
     /// One attempt to begin a session, with requests in parallel where possible. Packs must be listed after
     /// the epoch record is read. The index can load meanwhile, because condemned, doomed and missing packs
     /// are excluded from it afterwards.
-    fn try_session(self, host: &str, now: Timestamp) -> Result<Begun, OpenError> {
+    fn try_session(self, host: &str, now: Timestamp, lists_packs: bool) -> Result<Begun, OpenError> {
         let known = epoch_store::seen(&self.history_dir());
         let begin = || {
             let announced = Announced::announce(self.client(), self.keyring(), host, now)?;
             let session = announced.settle(self.client(), self.keyring())?;
-            Ok::<_, SessionError>((session, self.stored_packs(true).map_err(OpenError::Store)))
+            Ok::<_, SessionError>((
+                session,
+                lists_packs.then(|| Presence::list_all(&self)).transpose().map_err(OpenError::Store),
+            ))
         };
         let (index, (damage, begun)) = beside(|| self.open_index(), || beside(|| damage::load(&self), begin));
         let (session, stored) = begun?;
@@ -141,25 +175,23 @@ impl Repository {
             }
         };
         index.revoke(session.standing().epoch.removed().map(|key| key.0));
-        let (indexed, bad) = self.combine_with_listing(index, &stored, &session.standing().excluded, damage);
+        let (indexed, bad) =
+            self.combine_with_listing(index, stored.as_ref(), &session.standing().excluded, damage);
         Ok((session, indexed, bad))
     }
 
-    fn open_index(&self) -> Result<Index, OpenError> {
+    pub fn segments(&self) -> Segments {
         let keyring = self.keyring().clone();
         let verify = Box::new(move |segment: &Segment| {
             verify_segment(&keyring, segment).map(|published| published.certificate.publisher())
         });
         let identities = self.keyring().index_identities().to_vec();
-        let segments = Segments::new(self.client().clone(), identities, verify);
-        let (directory, listener) = (self.cache_dir().join("index"), self.listener().clone());
-        Ok(Index::open(segments, &directory, Trust::of(self.keyring().publisher()), listener)?)
+        Segments::new(self.client().clone(), identities, verify)
     }
-}
 
-/// Indexed packs that are missing from the store, or whose stored length matches no segment.
-pub fn gone_packs(packs: &[PackRow], stored: &HashMap<PackName, u64>) -> Vec<PackName> {
-    let same = packs.chunk_by(|one, next| one.name == next.name);
-    let is_gone = |rows: &&[PackRow]| !rows.iter().any(|row| stored.get(&row.name) == Some(&row.sealed_len));
-    same.filter(is_gone).map(|rows| rows[0].name).collect()
+    /// The index as the segments have it, with packs that may be gone.
+    pub fn open_index(&self) -> Result<Index, OpenError> {
+        let (directory, listener) = (self.cache_dir().join("index"), self.listener().clone());
+        Ok(Index::open(self.segments(), &directory, Trust::of(self.keyring().publisher()), listener)?)
+    }
 }

@@ -20,6 +20,7 @@ use crate::index::rows::PackRow;
 use crate::pack::reader::{PackError, PackReader};
 use crate::repo::objects::copies::slice;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
+use crate::repo::tree::{Entry, EntryKind};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
@@ -98,6 +99,10 @@ impl IndexedRepository {
         self.ahead.wants_all.store(true, Ordering::Relaxed);
     }
 
+    pub(super) fn expects_all_trees(&self) -> bool {
+        self.ahead.wants_all.load(Ordering::Relaxed)
+    }
+
     /// Opens the packs of these chunks of trees all at once, if the store is remote. In a long history, the parts
     /// of one directory lie in the packs of many backups.
     pub fn fetch_trees_ahead(&self, ids: &[ChunkId]) {
@@ -108,11 +113,24 @@ impl IndexedRepository {
         let mut places: Vec<_> = places.filter(|place| !self.knows_header(&place.pack)).collect();
         places.sort_by_key(|place| (place.pack, place.block_offset));
         places.dedup_by_key(|place| place.pack);
-        places.truncate(HEADERS_AT_ONCE.min(Budget::of_process().ahead_bytes() / HEADER_GAP_BYTES as usize));
+        let mut room = Budget::of_process().ahead_bytes() as u64 / 2;
+        let most = if self.expects_all_trees() { whole_bytes() } else { HEADER_GAP_BYTES / 2 };
+        places.retain(|place| room.checked_sub(place.pack_len.min(most)).map(|left| room = left).is_some());
+        places.truncate(HEADERS_AT_ONCE);
         // The read that needs a chunk reports what is wrong with it.
         parallel::map(self.repository().client().at_once(places.len()), &places, |place| {
             drop(self.read_block(place))
         });
+    }
+
+    /// Like [`Self::fetch_trees_ahead`], for the directories among `entries`, if all trees will be read.
+    pub fn fetch_directories_ahead(&self, entries: &[Entry]) {
+        if self.expects_all_trees() && self.is_distant() {
+            let directories = entries.iter().filter(|entry| entry.kind == EntryKind::Dir);
+            self.fetch_trees_ahead(
+                &directories.filter_map(|entry| entry.chunks.ids.first().copied()).collect::<Vec<_>>(),
+            );
+        }
     }
 
     /// Frees what was kept for reading trees. Packs that were read ahead stay if memory allows, because

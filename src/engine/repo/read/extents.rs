@@ -45,7 +45,11 @@ impl Extents {
             Err(error) => Err(error),
         };
         let lens = ids.iter().map(len_of).collect::<Result<_, _>>()?;
-        Self::join(entry, ids, lens)
+        match Self::join(entry, ids, lens) {
+            // Another segment may have the true lengths.
+            Err(_) if repository.complete_index()? => Self::of(repository, entry),
+            joined => joined,
+        }
     }
 
     fn join(entry: &Entry, mut ids: Vec<ChunkId>, mut lens: Vec<Option<u64>>) -> Result<Self, ReadError> {

@@ -181,7 +181,7 @@ impl IndexedRepository {
                 offset += len;
             }
         }
-        let mut has_all = true;
+        let mut has_all = self.complete_index().is_ok();
         self.index().for_each(|id, place| {
             has_all &= place.pack != pack.name
                 || held.contains(&(*id, place.block_offset, place.frame_len, place.raw_len, place.offset));

@@ -8,11 +8,11 @@ use bytes::Bytes;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
+use crate::index::cache::gone_packs;
 use crate::index::rows::{Location, PackRow};
 use crate::index::segment::SegmentRows;
 use crate::pack::directory::Directory;
 use crate::pack::reader::is_meta_name;
-use crate::repo::open::survey::gone_packs;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
 use crate::store::error::StoreError;
 use crate::sys::parallel;
@@ -24,6 +24,7 @@ const AT_ONCE: usize = 8;
 impl IndexedRepository {
     /// Reads the chunk from any location other than `bad`.
     pub(super) fn read_elsewhere(&self, kind: ChunkKind, id: &ChunkId, bad: &Location) -> Option<Bytes> {
+        self.complete_index().ok()?;
         let mut tried = HashSet::from([*bad]);
         let mut from_known = || {
             let places = self.index().places(id).ok()?.into_iter();
@@ -59,7 +60,9 @@ impl IndexedRepository {
         if *is_done {
             return Ok(());
         }
-        self.index().refresh()?;
+        if !self.complete_index()? {
+            self.index().refresh()?;
+        }
         let packs = self.index().packs();
         let known: HashSet<PackName> = packs.iter().map(|pack| pack.name).collect();
         let stored = self.repository().stored_packs(false).map_err(ReadError::List)?;

@@ -4,6 +4,7 @@
 //! that a wrong clock has dated in the future.
 
 pub mod name;
+pub mod partial;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -73,6 +74,8 @@ pub struct SnapshotList {
     pub epoch_damage: Option<String>,
     /// Empty until [`Self::read_dates`].
     pub dates: Dates,
+    /// True if records were left unread; see [`partial`].
+    pub is_partial: bool,
 }
 
 /// The chosen snapshot, with remarks on the choice.
@@ -89,12 +92,18 @@ pub struct Chosen {
 
 impl SnapshotList {
     pub fn read(client: &Client, keyring: &Keyring) -> Result<Self, SnapshotError> {
-        let mut snapshot_list = Self::default();
         keyring.meta_identities("listing snapshots")?;
         let (visibility, damage) = visible::Visibility::read_past_damage(client, keyring)?;
-        let (listed, revoked) = visible::list_by(&visibility, client, keyring)?;
-        snapshot_list.epoch_damage = damage;
-        snapshot_list.revoked = revoked;
+        Ok(Self::of(&visibility, damage, super::list_all(client, keyring)?))
+    }
+
+    fn of(
+        visibility: &visible::Visibility,
+        epoch_damage: Option<String>,
+        listed: Vec<super::Listed>,
+    ) -> Self {
+        let (listed, revoked) = visible::among(visibility, listed);
+        let mut snapshot_list = Self { epoch_damage, revoked, ..Self::default() };
         for entry in listed {
             match entry.snapshot {
                 Ok(snapshot) => snapshot_list.snapshots.push(snapshot),
@@ -109,7 +118,7 @@ impl SnapshotList {
                 }
             }
         }
-        Ok(snapshot_list)
+        snapshot_list
     }
 
     /// Reads the evidence for the dates of the snapshots, which choosing by a time needs.
@@ -305,7 +314,7 @@ impl SnapshotList {
     }
 }
 
-/// Finds the snapshot called `name`. The other records are read too, unless the name is a plain id.
+/// Finds the snapshot called `name`. Other records are read too, unless the name is a plain id.
 pub fn choose(
     client: &Client,
     keyring: &Keyring,
@@ -323,7 +332,16 @@ pub fn choose(
             let (snapshot, damage) = visible::find_past_damage(client, keyring, digits)?;
             Ok(Chosen { snapshot, note: None, warning: None, damage: damage.map(Skipped::damage) })
         }
-        _ => SnapshotList::read_for(client, keyring, std::slice::from_ref(name))?.choose(name, filter, now),
+        _ => {
+            let list = SnapshotList::read_to_choose(client, keyring, name, filter, now)?;
+            match list.choose(name, filter, now) {
+                Err(_) if list.is_partial => {
+                    SnapshotList::read_for(client, keyring, std::slice::from_ref(name))?
+                        .choose(name, filter, now)
+                }
+                chosen => chosen,
+            }
+        }
     }
 }
 

@@ -93,14 +93,24 @@ pub struct Dates {
 
 impl Dates {
     pub fn read(client: &Client, keyring: &Keyring, snapshots: &[Snapshot]) -> Result<Self, StoreError> {
+        Self::read_in(client, keyring, snapshots, ObjectKind::Snapshot.prefix())
+    }
+
+    /// Like [`Self::read`], for `snapshots` whose records all lie in `folder`.
+    pub fn read_in(
+        client: &Client,
+        keyring: &Keyring,
+        snapshots: &[Snapshot],
+        folder: &str,
+    ) -> Result<Self, StoreError> {
         let finished = snapshots.iter().map(|one| (one.id, one.finished)).collect();
         let mut dates = Self { finished, ..Self::default() };
         match client.store().replicas() {
-            None => dates.add_store(client)?,
+            None => dates.add_store(client, folder)?,
             Some(replicas) => {
                 for store in replicas.set().members().iter().filter_map(|member| member.store()) {
                     // The others have dates too, and a replica that is away is reported elsewhere.
-                    let _ = Client::new(store).and_then(|one| dates.add_store(&one));
+                    let _ = Client::new(store).and_then(|one| dates.add_store(&one, folder));
                 }
             }
         }
@@ -114,14 +124,12 @@ impl Dates {
         Ok(dates)
     }
 
-    fn add_store(&mut self, client: &Client) -> Result<(), StoreError> {
+    fn add_store(&mut self, client: &Client, folder: &str) -> Result<(), StoreError> {
         let config = config_key();
         let oldest = first_dates(client, config.as_str())?.into_iter().map(|(_, time)| time).min();
         // A record that was mended has a new date, and its spare still has the old one.
-        let spares = first_dates(client, &format!("{}{}", side::PREFIX, ObjectKind::Snapshot.prefix()));
-        for (key, time) in
-            [first_dates(client, ObjectKind::Snapshot.prefix())?, spares.unwrap_or_default()].concat()
-        {
+        let spares = first_dates(client, &format!("{}{folder}", side::PREFIX));
+        for (key, time) in [first_dates(client, folder)?, spares.unwrap_or_default()].concat() {
             let Some((_, id)) = parse_key(key.strip_prefix(side::PREFIX).unwrap_or(&key)) else { continue };
             let known = self.stored.entry(id).or_insert((time, oldest));
             *known = (*known).min((time, oldest));

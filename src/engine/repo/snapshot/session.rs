@@ -348,7 +348,7 @@ impl Session {
         let sign = |hash: &[u8; 32]| keyring.sign(segment::SIGN_CONTEXT, hash);
         let object = segment::encode_segment(&header, rows, keyring.index_recipient(), sign)
             .map_err(SessionError::Segment)?;
-        let name = SegmentName(random_bytes());
+        let name = segment::new_name(&self.id);
         let key = Key::new(segment::segment_key(&name)).map_err(SessionError::Store)?;
         let hash = ObjectHash(*blake3::hash(&object).as_bytes());
         self.client.create(&key, object).map_err(SessionError::Store)?;

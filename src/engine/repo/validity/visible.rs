@@ -9,6 +9,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use crate::base::ids::SnapshotId;
 use crate::repo::keys::keyring::Keyring;
+use crate::repo::snapshot::newest::NewestNote;
 use crate::repo::snapshot::{self, Listed, Snapshot, SnapshotError, twins};
 use crate::repo::validity::epoch::Epoch;
 use crate::repo::validity::epoch_store::{self, EpochError};
@@ -112,7 +113,12 @@ pub fn list_by(
     client: &Client,
     keyring: &Keyring,
 ) -> Result<(Vec<Listed>, Vec<String>), SnapshotError> {
-    let (mut listed, mut revoked) = (snapshot::list_all(client, keyring)?, Vec::new());
+    Ok(among(visibility, snapshot::list_all(client, keyring)?))
+}
+
+/// Like [`list_by`], for records that have been read.
+pub fn among(visibility: &Visibility, mut listed: Vec<Listed>) -> (Vec<Listed>, Vec<String>) {
+    let mut revoked = Vec::new();
     listed.retain(|entry| match &entry.snapshot {
         Ok(snapshot) => {
             revoked.extend(visibility.is_revoked(snapshot).then(|| snapshot.host.clone()));
@@ -121,7 +127,7 @@ pub fn list_by(
         Err(_) => !visibility.decisions.is_forgotten(&entry.id),
     });
     twins::distinguish(listed.iter_mut().filter_map(|entry| entry.snapshot.as_mut().ok()));
-    Ok((listed, revoked))
+    (listed, revoked)
 }
 
 /// Finds the only snapshot whose id starts with the hexadecimal digits `spec`, and reads only its record.
@@ -141,9 +147,13 @@ pub fn find_past_damage(
         return Err(not_found());
     }
     let wanted = spec.to_ascii_lowercase();
+    let (visibility, epoch_damage) = Visibility::read_past_damage(client, keyring)?;
+    if let Some(snapshot) = find_in_ledger(client, keyring, &visibility, &wanted) {
+        return Ok((snapshot, epoch_damage));
+    }
     let objects = snapshot::objects(snapshot::stored(client, keyring)?);
     let mut matches: Vec<Snapshot> = Vec::new();
-    let (mut damaged, mut epoch_damage) = (None, None);
+    let mut damaged = None;
     for (key, host, id) in &objects {
         if !id.to_string().starts_with(&wanted) {
             continue;
@@ -153,12 +163,8 @@ pub fn find_past_damage(
             Err(error) => damaged = Some((*id, error)),
         }
     }
-    if !matches.is_empty() || damaged.is_some() {
-        let visibility;
-        (visibility, epoch_damage) = Visibility::read_past_damage(client, keyring)?;
-        matches.retain(|snapshot| visibility.shows(snapshot));
-        damaged = damaged.filter(|(id, _)| !visibility.decisions.is_forgotten(id));
-    }
+    matches.retain(|snapshot| visibility.shows(snapshot));
+    damaged = damaged.filter(|(id, _)| !visibility.decisions.is_forgotten(id));
     match (matches.len(), damaged) {
         (0, Some((_, error))) => Err(error),
         (0, None) => Err(not_found()),
@@ -168,6 +174,23 @@ pub fn find_past_damage(
             count: count + usize::from(damaged.is_some()),
         }),
     }
+}
+
+/// Finds a snapshot without a listing. With fewer than eight `digits`, a later one might begin with them too.
+fn find_in_ledger(
+    client: &Client,
+    keyring: &Keyring,
+    visibility: &Visibility,
+    digits: &str,
+) -> Option<Snapshot> {
+    let start = u32::from_str_radix(digits.get(..8)?, 16).ok()?.to_be_bytes();
+    let mut ids =
+        visibility.ledger.iter().filter(|id| id.0.starts_with(&start) && id.to_string().starts_with(digits));
+    let id = ids.next().filter(|_| ids.next().is_none())?;
+    let note = NewestNote::read(client, keyring, visibility)?;
+    let host = note.host_of(id)?;
+    let read = snapshot::read_object(client, keyring, &snapshot::object_key(host, id).ok()?, host, id).1;
+    read.ok().filter(|snapshot| visibility.shows(snapshot))
 }
 
 /// A message that the snapshots of these hosts are void; `hosts` has one entry per snapshot.

@@ -254,6 +254,9 @@ impl Walk<'_> {
         };
         if let Some(why) = damaged {
             self.found.items.unplace(item);
+            if self.source.complete_index()? {
+                return self.place_contents(item, entry);
+            }
             self.lose(item, why);
             return Ok(());
         }

@@ -97,6 +97,7 @@ impl Access {
             | ObjectKind::Runbook
             | ObjectKind::Probe
             | ObjectKind::Aside
+            | ObjectKind::Lookup
             | ObjectKind::Parity
             | ObjectKind::Barrier
             | ObjectKind::EarlyClaim

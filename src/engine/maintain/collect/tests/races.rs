@@ -132,8 +132,13 @@ fn what_was_written_anew_twice_is_not_written_a_third_time() {
     let id_of = |content| chunk_id(&world.keyring().chunk_key(ChunkKind::Data), &bytes_of(content));
     let look = |going: &HashSet<PackName>| -> (Survey, Marked) {
         let survey = repository.clone().survey(&HashSet::new()).unwrap();
-        let choice =
-            Choice { condemned: going, doomed: &HashSet::new(), revoked: HashSet::new(), earlier: None };
+        let choice = Choice {
+            condemned: going,
+            doomed: &HashSet::new(),
+            revoked: HashSet::new(),
+            earlier: None,
+            newest: None,
+        };
         let marked = mark(&survey, std::slice::from_ref(&snapshot), &choice, &Silent, &Interrupt::default());
         (survey, marked.unwrap())
     };
@@ -144,11 +149,11 @@ fn what_was_written_anew_twice_is_not_written_a_third_time() {
         found.iter().map(|place| place.location.pack).collect()
     };
     let write_anew = |(survey, marked): &(Survey, Marked), packs: &HashSet<PackName>| {
-        repack(survey, marked, packs, &Silent, &Interrupt::default(), &|| false).unwrap();
+        repack(survey, marked, (packs, packs), &Silent, &Interrupt::default(), &|| false).unwrap();
     };
     let old = [1, 2, 3].map(packs_of);
     let before = look(&HashSet::new());
-    repack(&before.0, &before.1, &old[0], &Silent, &Interrupt::default(), &|| true).unwrap();
+    repack(&before.0, &before.1, (&old[0], &old[0]), &Silent, &Interrupt::default(), &|| true).unwrap();
     assert_eq!(packs_of(1), old[0], "nothing is copied once the time is up");
     // Two collectors that know nothing of each other.
     write_anew(&before, &(&old[0] | &old[1]));

@@ -74,7 +74,8 @@ struct Run<'a> {
     stage: Arc<Stage>,
     without: Without,
     dice: Mutex<Dice>,
-    repacked: &'a AtomicU64,
+    /// Packs that were repacked, and regrouped.
+    repacked: &'a [AtomicU64; 2],
     seen: Mutex<Option<(blake3::Hash, Visibility)>>,
 }
 
@@ -144,7 +145,9 @@ impl Run<'_> {
             let repository = self.process(process, eagerness, broken);
             // Whatever fails is carried on by the next.
             let report = self.world.collect(&repository, patience);
-            self.repacked.fetch_add(report.map_or(0, |report| report.packs_repacked), Ordering::Relaxed);
+            let report = report.unwrap_or_default();
+            self.repacked[0].fetch_add(report.packs_repacked, Ordering::Relaxed);
+            self.repacked[1].fetch_add(report.packs_regrouped, Ordering::Relaxed);
         }
     }
 
@@ -359,13 +362,14 @@ impl Run<'_> {
 }
 
 /// Plays one run, and returns the number of its operations; panics if a promise is broken.
-fn play(seed: u64, replicas: usize, without: Without, repacked: &AtomicU64) -> u64 {
+fn play(seed: u64, replicas: usize, without: Without, repacked: &[AtomicU64; 2]) -> u64 {
     let mut dice = Dice::new(seed);
     let repack = seed.is_multiple_of(3).then_some(RepackLimits { max_unused_percent: 0.0, max_bytes: None });
     let run = Run {
         world: World {
             ignores_the_floor: without == Without::Floor,
             announces: without == Without::Nothing && seed % 4 < 2,
+            regroups: repack.is_some() && !seed.is_multiple_of(9),
             repack,
             ..World::on(replicas)
         },
@@ -418,7 +422,7 @@ fn number(name: &str, otherwise: u64) -> u64 {
 /// that failed.
 fn first_failure(seeds: std::ops::Range<u64>, replicas: usize, without: Without) -> Option<u64> {
     let next = AtomicU64::new(seeds.start);
-    let (failed, operations, repacked) = (Mutex::new(None), AtomicU64::new(0), AtomicU64::new(0));
+    let (failed, operations, repacked) = (Mutex::new(None), AtomicU64::new(0), [0, 0].map(AtomicU64::new));
     thread::scope(|scope| {
         for _ in 0..4 {
             scope.spawn(|| {
@@ -435,9 +439,15 @@ fn first_failure(seeds: std::ops::Range<u64>, replicas: usize, without: Without)
             });
         }
     });
-    let (failed, repacked) = (failed.into_inner().unwrap(), repacked.into_inner());
-    println!("{} operations in runs that held, {repacked} packs repacked", operations.into_inner());
-    assert!(failed.is_some() || repacked > 0 || seeds.end - seeds.start < 100, "no run has repacked");
+    let (failed, [repacked, regrouped]) = (failed.into_inner().unwrap(), repacked.map(AtomicU64::into_inner));
+    println!(
+        "{} operations in runs that held, {repacked} packs repacked, {regrouped} regrouped",
+        operations.into_inner()
+    );
+    assert!(
+        failed.is_some() || repacked.min(regrouped) > 0 || seeds.end - seeds.start < 100,
+        "no run has repacked, or none has regrouped"
+    );
     failed
 }
 

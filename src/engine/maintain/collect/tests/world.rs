@@ -16,6 +16,7 @@ use crate::compress::Compressor;
 use crate::index::rows::PackRow;
 use crate::index::segment::SegmentRows;
 use crate::maintain::collect::error::CollectError;
+use crate::maintain::collect::regroup::RegroupLimits;
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::CollectReport;
 use crate::maintain::collect::tests::replicas::client_of;
@@ -102,6 +103,7 @@ pub struct World {
     pub ignores_the_floor: bool,
     /// If set, a backup puts all its files into one pack, so that there is something to repack.
     pub repack: Option<RepackLimits>,
+    pub regroups: bool,
     /// If not set, backups do not announce their snapshots, like those of earlier releases.
     pub announces: bool,
     pub max_time: Option<Duration>,
@@ -134,6 +136,7 @@ impl World {
             interrupt,
             ignores_the_floor: false,
             repack: None,
+            regroups: false,
             announces: false,
             max_time: None,
             takes_over: false,
@@ -344,6 +347,7 @@ impl World {
             patience,
             max_time: self.max_time,
             repack: self.repack,
+            regroup: self.regroups.then_some(RegroupLimits { min_gain_bytes: 0, max_bytes: u64::MAX }),
             takes_over: self.takes_over,
             spares_replaced: false,
             deletes_revoked: true,
@@ -405,8 +409,11 @@ impl World {
     }
 }
 
+/// All contents are versions of each other.
 pub fn bytes_of(content: u64) -> Vec<u8> {
-    content.to_le_bytes().repeat(20)
+    let mut bytes = vec![0; 152];
+    blake3::Hasher::new().finalize_xof().fill(&mut bytes);
+    [&bytes[..], &content.to_le_bytes()].concat()
 }
 
 fn file(name: &str, ids: Vec<ChunkId>, size: u64) -> Entry {

@@ -1,11 +1,12 @@
 //! Imports a tar archive as one snapshot. The archive is read once, so it may be a pipe.
 //!
-//! Contents are stored as they pass; only the entries stay in memory until the end. An archive that cannot be
+//! Contents are stored as they pass; only the entries are kept until the end. An archive that cannot be
 //! read to its end gives no snapshot, because nobody could tell what is missing from it.
 
 pub mod entry;
 mod header;
 pub mod members;
+mod nodes;
 mod tree;
 mod unpack;
 

@@ -5,9 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use crate::backup::error::BackupError;
 use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::remake::error::RemakeError;
+use crate::remake::import::tar::nodes::{Nodes, ROOT};
 use crate::remake::import::trees::{Directory, Totals, bare, joined, names};
 use crate::remake::sink::Sink;
 use crate::repo::tree::{ChunkList, Entry, EntryKind, check_entry};
@@ -17,16 +19,10 @@ use crate::sys::process;
 /// An archive with more topmost members is one source, or the snapshot's record would be too long.
 const SOURCES_MAX: usize = 10_000;
 
-#[derive(Default)]
-struct Node {
-    /// `None` for a directory that is no member itself.
-    entry: Option<Entry>,
-    children: BTreeMap<Vec<u8>, usize>,
-}
+const UNFIT: &str = "its attributes do not fit into a snapshot";
 
 pub struct Tree {
-    /// `/` is the first, and each stands after its directory.
-    nodes: Vec<Node>,
+    nodes: Nodes,
     /// The directory that the archive's top is.
     top: usize,
     top_names: Vec<Vec<u8>>,
@@ -37,30 +33,15 @@ pub struct Tree {
 impl Tree {
     pub fn new(top: &[u8]) -> Self {
         let top_names: Vec<Vec<u8>> = names(top).into_iter().map(<[u8]>::to_vec).collect();
-        let mut tree =
-            Self { nodes: vec![Node::default()], top: 0, top_names: Vec::new(), links: 0, members: 0 };
-        tree.top = top_names.iter().fold(0, |at, name| tree.child(at, name));
-        Self { top_names, ..tree }
+        let mut nodes = Nodes::new();
+        let top = top_names.iter().fold(ROOT, |at, name| nodes.find_or_add(at, name));
+        Self { nodes, top, top_names, links: 0, members: 0 }
     }
 
     /// The path of a member in the snapshot, without the first slash.
     pub fn shown(&self, path: &[u8]) -> Vec<u8> {
         let top = self.top_names.iter().map(Vec::as_slice);
         joined(&top.chain(names(path)).collect::<Vec<_>>()).split_off(1)
-    }
-
-    fn child(&mut self, parent: usize, name: &[u8]) -> usize {
-        if let Some(known) = self.nodes[parent].children.get(name) {
-            return *known;
-        }
-        let new = self.nodes.len();
-        self.nodes.push(Node::default());
-        self.nodes[parent].children.insert(name.to_vec(), new);
-        new
-    }
-
-    fn is_directory(&self, at: usize) -> bool {
-        self.nodes[at].entry.as_ref().is_none_or(|entry| entry.kind == EntryKind::Dir)
     }
 
     /// Puts `entry` at `path`, in the place of an earlier member of that name, as unpacking would.
@@ -78,46 +59,54 @@ impl Tree {
         check_entry(&entry)?;
         let mut at = self.top;
         for name in names {
-            if !self.is_directory(at) {
+            if !self.nodes.is_directory(at) {
                 return Err("it lies below a link or a file");
             }
-            at = self.child(at, name);
+            at = self.nodes.find_or_add(at, name);
         }
-        if entry.kind != EntryKind::Dir && (at == self.top || !self.nodes[at].children.is_empty()) {
+        if entry.kind != EntryKind::Dir && (at == self.top || self.nodes.has_children(at)) {
             return Err("a directory has its name");
         }
-        self.nodes[at].entry = Some(entry);
+        self.nodes.set_entry(at, &entry).map_err(|_| UNFIT)?;
         self.members += 1;
         Ok(())
     }
 
     /// The node of the member with this path.
     pub fn find(&self, path: &[u8]) -> Option<usize> {
-        names(path).into_iter().try_fold(self.top, |at, name| self.nodes[at].children.get(name).copied())
+        names(path).into_iter().try_fold(self.top, |at, name| self.nodes.find(at, name))
     }
 
     /// Gives the member `target` the further name `path`.
     pub fn link(&mut self, path: &[u8], target: &[u8]) -> Result<(), &'static str> {
-        let found = self.find(target);
-        let entry =
-            found.and_then(|at| self.nodes[at].entry.as_mut()).filter(|entry| entry.kind != EntryKind::Dir);
-        let entry = entry.ok_or("it is a hard link to something that the archive does not have")?;
+        let found = self.find(target).filter(|at| !self.nodes.is_directory(*at));
+        let (at, mut entry) = found
+            .and_then(|at| Some((at, self.nodes.entry(at).ok()??)))
+            .ok_or("it is a hard link to something that the archive does not have")?;
         self.links += 1;
-        entry.hardlink.get_or_insert((0, self.links));
-        let entry = entry.clone();
+        if entry.hardlink.is_none() {
+            entry.hardlink = Some((0, self.links));
+            self.nodes.set_entry(at, &entry).map_err(|_| UNFIT)?;
+        }
         self.insert(path, entry)
     }
 
     /// The topmost members. Directories above them only lead there, so a restore leaves them as they are.
     pub fn sources(&self) -> Vec<String> {
         let (mut sources, mut open) = (Vec::new(), vec![(Vec::new(), 0)]);
-        while let Some((path, at)) = open.pop() {
-            let node: &Node = &self.nodes[at];
-            if node.entry.is_some() {
+        while let Some((path, at)) = open.pop()
+            && sources.len() <= SOURCES_MAX
+        {
+            if self.nodes.is_member(at) {
                 sources.push(show_path(if at == 0 { b"/" } else { &path }));
             } else {
                 open.extend(
-                    node.children.iter().rev().map(|(name, at)| ([&path, &b"/"[..], name].concat(), *at)),
+                    self.nodes
+                        .children(at)
+                        .into_iter()
+                        .take(SOURCES_MAX + 1)
+                        .rev()
+                        .map(|at| ([&path, &b"/"[..], self.nodes.name(at)].concat(), at)),
                 );
             }
         }
@@ -130,12 +119,14 @@ impl Tree {
     /// Stores all directories. Those that are no members get the time `time`.
     pub fn store(&self, time: Timestamp, sink: &mut Sink<'_>) -> Result<(ChunkList, Totals), RemakeError> {
         let mut stored: BTreeMap<usize, (ChunkList, Totals)> = BTreeMap::new();
-        for (at, node) in self.nodes.iter().enumerate().rev().filter(|(at, _)| self.is_directory(*at)) {
+        for at in (0..self.nodes.count()).rev().filter(|at| self.nodes.is_directory(*at)) {
             let mut directory = Directory::default();
-            for (name, child) in &node.children {
+            for child in self.nodes.children(at) {
+                let name = self.nodes.name(child);
+                let failed = |source| BackupError::Tree { path: show_path(name), source };
                 let made = || bare(name, EntryKind::Dir, 0o755, process::own_ids(), time);
-                let mut entry = self.nodes[*child].entry.clone().unwrap_or_else(made);
-                if let Some((chunks, totals)) = stored.remove(child) {
+                let mut entry = self.nodes.entry(child).map_err(failed)?.unwrap_or_else(made);
+                if let Some((chunks, totals)) = stored.remove(&child) {
                     directory.totals.add(name, &totals);
                     entry.chunks = chunks;
                 }

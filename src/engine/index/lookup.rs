@@ -1,0 +1,151 @@
+//! The lookup table: tells in which pack a chunk is, for two small reads whatever the size of the index.
+//!
+//! `prune` derives it from the segments. It is only a hint, and is not signed: a reader goes on to the pack's
+//! directory or to its segment, and verifies each chunk by its id. So whatever is wrong with a table looks like
+//! a chunk that it does not have. docs/FORMAT.md §22 has the layout.
+
+pub mod write;
+
+use std::cmp::Reverse;
+use std::collections::{HashMap, HashSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::base::ids::{ChunkId, SegmentName};
+use crate::base::limits;
+use crate::crypto::sealed;
+use crate::crypto::x25519::Identity;
+use crate::index::rows::{PACK_ROW_BYTES, PackRow, filter_key};
+use crate::store::ObjectMeta;
+use crate::store::client::Client;
+use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
+
+const SCHEMA: &str = "lifeboat.lookup/1";
+const HEAD_SUFFIX: &str = "-head";
+/// Each page is sealed by itself, so that one request is enough to read it.
+const PAGE_BYTES: usize = 64 << 10;
+const PART_PAGES: usize = 128;
+/// A pack's row, and the name of its segment.
+const PACK_BYTES: usize = PACK_ROW_BYTES + 16;
+const PAGE_PACKS: usize = PAGE_BYTES / PACK_BYTES;
+/// A chunk's entry has 64 bits: the beginning of its id, and then these for the number of its pack.
+const PACK_BITS: u32 = 24;
+/// Packs that are named for one chunk. Each host may have its own copy of it.
+const PLACES_MAX: usize = 4;
+/// Collectors that run side by side leave a table each.
+const HEADS_MAX: usize = 3;
+const KEPT_PAGES: usize = 32;
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Head {
+    schema: String,
+    /// The segments that the table was made from.
+    segments: HashSet<SegmentName>,
+    packs: u32,
+    /// For each page of chunks, the beginning of its first id.
+    firsts: Vec<u64>,
+}
+
+impl Head {
+    fn pack_pages(&self) -> usize {
+        (self.packs as usize).div_ceil(PAGE_PACKS)
+    }
+}
+
+fn prefix_of(id: &ChunkId) -> u64 {
+    filter_key(&id.0) >> PACK_BITS
+}
+
+fn part_key(stem: &str, part: usize) -> String {
+    format!("{stem}-{part}")
+}
+
+/// A stored table.
+#[derive(Debug)]
+pub struct LookupTable {
+    client: Client,
+    identities: Vec<Identity>,
+    /// How the keys of its objects begin.
+    stem: String,
+    head: Head,
+    pages: HashMap<usize, Vec<u8>>,
+}
+
+impl LookupTable {
+    /// The newest complete table in the store, if one can be read.
+    pub fn find(client: &Client, identities: &[Identity]) -> Option<Self> {
+        Self::among(client, identities, &client.list(ObjectKind::Lookup.prefix()).ok()?)
+    }
+
+    /// Like [`Self::find`], for objects that are `listed` already.
+    pub fn among(client: &Client, identities: &[Identity], listed: &[ObjectMeta]) -> Option<Self> {
+        let mut heads: Vec<_> =
+            listed.iter().filter(|meta| meta.key.as_str().ends_with(HEAD_SUFFIX)).collect();
+        heads.sort_by_key(|meta| Reverse(meta.modified));
+        let sizes: HashMap<&str, u64> = listed.iter().map(|meta| (meta.key.as_str(), meta.size)).collect();
+        heads.into_iter().take(HEADS_MAX).find_map(|meta| {
+            let object = client.get_bounded(&meta.key, limits::RECORD_MAX_BYTES).ok()?;
+            let head: Head = serde_json::from_slice(&sealed::open(identities, &object).ok()?).ok()?;
+            let stem = meta.key.as_str().strip_suffix(HEAD_SUFFIX)?.to_owned();
+            let pages = head.pack_pages() + head.firsts.len();
+            let is_stored = |part: usize| {
+                let bytes = PART_PAGES.min(pages - part * PART_PAGES) * sealed::sealed_len(PAGE_BYTES);
+                sizes.get(part_key(&stem, part).as_str()) == Some(&(bytes as u64))
+            };
+            let is_usable = head.schema == SCHEMA && (0..pages.div_ceil(PART_PAGES)).all(is_stored);
+            let (client, identities) = (client.clone(), identities.to_vec());
+            is_usable.then(|| Self { client, identities, stem, head, pages: HashMap::new() })
+        })
+    }
+
+    /// The segments that the table was made from.
+    pub fn segments(&self) -> &HashSet<SegmentName> {
+        &self.head.segments
+    }
+
+    /// Whether `key` is one of the table's objects.
+    pub fn owns(&self, key: &Key) -> bool {
+        key.as_str().starts_with(&self.stem)
+    }
+
+    /// The numbers of the packs that probably hold the chunk `id`.
+    pub fn packs_of(&mut self, id: &ChunkId) -> Vec<u32> {
+        let prefix = prefix_of(id);
+        let end = self.head.firsts.partition_point(|first| *first <= prefix);
+        // Entries of one prefix may begin on the page before.
+        let start = end.saturating_sub(if self.head.firsts[..end].last() == Some(&prefix) { 2 } else { 1 });
+        let mut numbers = Vec::new();
+        for page in start..end {
+            let page = self.page(self.head.pack_pages() + page).unwrap_or_default();
+            let entries = page.as_chunks().0.iter().map(|entry| u64::from_le_bytes(*entry));
+            let own = entries.filter(|entry| entry >> PACK_BITS == prefix).take(2 * PLACES_MAX);
+            numbers.extend(own.map(|entry| (entry % (1 << PACK_BITS)) as u32));
+        }
+        numbers.retain(|number| *number < self.head.packs);
+        numbers
+    }
+
+    /// The pack of this number, and the segment that described it.
+    pub fn pack(&mut self, number: u32) -> Option<(PackRow, SegmentName)> {
+        let page = self.page(number as usize / PAGE_PACKS)?;
+        let (row, segment) =
+            page.chunks_exact(PACK_BYTES).nth(number as usize % PAGE_PACKS)?.split_last_chunk()?;
+        Some((PackRow::decode(row)?, SegmentName(*segment)))
+    }
+
+    fn page(&mut self, number: usize) -> Option<&[u8]> {
+        if !self.pages.contains_key(&number) {
+            let key = Key::new(part_key(&self.stem, number / PART_PAGES)).ok()?;
+            let bytes = sealed::sealed_len(PAGE_BYTES) as u64;
+            let start = (number % PART_PAGES) as u64 * bytes;
+            let page =
+                sealed::open(&self.identities, &self.client.get_range(&key, start..start + bytes).ok()?);
+            if self.pages.len() >= KEPT_PAGES {
+                self.pages.clear();
+            }
+            self.pages.insert(number, page.ok()?);
+        }
+        self.pages.get(&number).map(Vec::as_slice)
+    }
+}

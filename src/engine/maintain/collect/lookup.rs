@@ -1,0 +1,62 @@
+//! Renews what spares readers the whole index and all records: the lookup table, and the note of the newest
+//! snapshots.
+//!
+//! The table is written whole whenever the segments have changed. It takes 8 bytes a chunk, and so a damaged one
+//! heals without anybody reading it.
+
+use std::error::Error;
+
+use crate::base::error_kind::chain;
+use crate::index::fetch;
+use crate::index::lookup::{LookupTable, write};
+use crate::maintain::collect::live::Live;
+use crate::repo::open::Repository;
+use crate::repo::snapshot::newest::NewestNote;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
+
+/// Readers do without both, so a failure, as with the bucket policy of an earlier release, is only a warning.
+pub(super) fn renew(repository: &Repository, live: Live) {
+    if let Err(error) = try_renew(repository, live) {
+        repository.listener().warn(&format!(
+            "the lookup table was not renewed, so a machine without a cache may read the whole index: {}",
+            chain(&*error)
+        ));
+    }
+}
+
+fn try_renew(repository: &Repository, live: Live) -> Result<(), Box<dyn Error>> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let (segments, listed) =
+        client.beside(|| repository.segments().list(), || client.list(ObjectKind::Lookup.prefix()));
+    let (segments, listed) = (segments?, listed?);
+    let mut spent: Vec<Key> = listed.iter().map(|meta| meta.key.clone()).collect();
+
+    let Live { census, clearance, .. } = live;
+    if let Some(key) = NewestNote::key(census.visibility()) {
+        let stored: Vec<Key> = spent.extract_if(.., |other| *other == key).collect();
+        if NewestNote::read(client, keyring, census.visibility()).is_none()
+            && let Some(note) =
+                NewestNote::encode(keyring, census.visibility(), census.stored().map(|(entry, _)| entry))?
+        {
+            clearance.delete(client, &stored)?;
+            match client.create(&key, note.into()) {
+                // Another collector was faster.
+                Err(StoreError::AlreadyExists { .. }) => {}
+                created => created?,
+            }
+        }
+    }
+    drop(census);
+
+    if fetch::is_large(&segments) {
+        match LookupTable::among(client, keyring.index_identities(), &listed) {
+            Some(table) if *table.segments() == segments.keys().copied().collect() => {
+                spent.retain(|key| !table.owns(key))
+            }
+            _ => write::write(&repository.open_index()?, client, keyring.index_recipient())?,
+        }
+    }
+    Ok(clearance.delete(client, &spent)?)
+}

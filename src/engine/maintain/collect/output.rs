@@ -1,0 +1,146 @@
+//! Puts the blocks that `prune` and `repair` have made into packs, uploads these, and publishes them.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Mutex;
+
+use crate::base::budget::Budget;
+use crate::base::ids::{ChunkId, ChunkKind, PackName};
+use crate::index::rows::PackRow;
+use crate::index::segment::SegmentRows;
+use crate::maintain::collect::error::CollectError;
+use crate::maintain::collect::segments;
+use crate::pack::directory::Directory;
+use crate::pack::grouping::Grouping;
+use crate::pack::reader::{PackReader, pack_key};
+use crate::pack::writer::PackWriter;
+use crate::repo::objects::copies::slice;
+use crate::repo::open::survey::Survey;
+use crate::repo::read::{IndexedRepository, ReadError, pack_error};
+use crate::store::client::Pending;
+use crate::store::key::Key;
+use crate::sys::parallel::{self, lock};
+
+/// Concurrent uploads to a remote store; each holds a whole pack in memory.
+const UPLOADS: usize = 2;
+/// A new pack takes at most this fraction of the repository. Small repositories get smaller packs, which
+/// need less memory now and less rewriting next time.
+const PACKS_MIN: u64 = 256;
+const PACK_MIN_BYTES: u64 = 4 << 20;
+
+/// What the blocks of one pack have in common.
+type Lane = (ChunkKind, Grouping);
+
+/// Collects blocks from all workers into packs, and uploads them.
+pub(super) struct Output<'a> {
+    indexed: &'a IndexedRepository,
+    reads_back: bool,
+    pack_bytes: usize,
+    unpublished: Mutex<Unpublished>,
+}
+
+#[derive(Default)]
+struct Unpublished {
+    open: BTreeMap<Lane, PackWriter>,
+    /// Uploads in progress, each with the index rows that are added once it has succeeded.
+    uploads: VecDeque<(Pending, PackRow, Directory)>,
+    rows: SegmentRows,
+    written: Vec<PackName>,
+}
+
+impl Unpublished {
+    /// Waits until at most `left` uploads are in progress.
+    fn wait(&mut self, left: usize) -> Result<(), CollectError> {
+        while self.uploads.len() > left
+            && let Some((upload, pack, directory)) = self.uploads.pop_front()
+        {
+            upload.wait()?;
+            self.written.push(pack.name);
+            self.rows.add_pack(pack, &directory);
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Unpublished {
+    /// After a failure, no upload may outlive the run. The next run deletes its pack.
+    fn drop(&mut self) {
+        self.uploads.drain(..).for_each(|(upload, ..)| drop(upload.wait()));
+    }
+}
+
+impl<'a> Output<'a> {
+    pub fn new(survey: &'a Survey) -> Self {
+        let pack_bytes = (survey.stored.values().sum::<u64>() / PACKS_MIN).max(PACK_MIN_BYTES);
+        let pack_bytes = pack_bytes.min(Budget::of_process().pack_bytes() as u64) as usize;
+        Self { indexed: &survey.indexed, reads_back: false, pack_bytes, unpublished: Mutex::default() }
+    }
+
+    /// Like [`Self::new`], but publishes a pack only after it has come back from the store with every chunk right.
+    pub fn reading_back(survey: &'a Survey) -> Self {
+        Self { reads_back: true, ..Self::new(survey) }
+    }
+
+    pub fn push(&self, lane: Lane, frame: &[u8], chunks: Vec<(ChunkId, u32)>) -> Result<(), CollectError> {
+        let mut state = lock(&self.unpublished);
+        let pack = state.open.entry(lane).or_insert_with(|| PackWriter::create(lane.0));
+        pack.push(frame, chunks.iter().map(|(_, len)| len).sum(), chunks);
+        if pack.is_full(self.pack_bytes) {
+            self.upload(&mut state, lane)?;
+        }
+        if state.rows.chunks.len() >= Budget::of_process().segment_chunks() {
+            self.publish(&mut state)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn upload(&self, state: &mut Unpublished, (kind, grouping): Lane) -> Result<(), CollectError> {
+        let Some(pack) = state.open.remove(&(kind, grouping)) else { return Ok(()) };
+        let (client, keyring) = (self.indexed.repository().client(), self.indexed.repository().keyring());
+        let sealed = pack.finish(keyring.pack_recipient(kind)).map_err(CollectError::Seal)?;
+        let row = PackRow { name: grouping.mark(sealed.name), kind, sealed_len: sealed.body.len() as u64 };
+        state.wait(client.at_once(UPLOADS) - 1)?;
+        let upload = client.create_in_background(Key::new(pack_key(&row.name))?, sealed.body);
+        state.uploads.push_back((upload, row, sealed.directory));
+        Ok(())
+    }
+
+    fn publish(&self, state: &mut Unpublished) -> Result<(), CollectError> {
+        let mut rows = std::mem::take(&mut state.rows);
+        if rows.packs.is_empty() {
+            return Ok(());
+        }
+        if self.reads_back {
+            parallel::try_map(UPLOADS, &rows.packs, |pack| self.read_back(pack))
+                .map_err(CollectError::Repack)?;
+        }
+        segments::write(
+            self.indexed.repository(),
+            &mut rows,
+            self.indexed.repository().keyring().certificate(),
+            Vec::new(),
+        )
+    }
+
+    fn read_back(&self, pack: &PackRow) -> Result<(), ReadError> {
+        let failed = |source| ReadError::Fetch { pack: pack.name, source };
+        let key = Key::new(pack_key(&pack.name)).map_err(failed)?;
+        let body = self.indexed.fetch(&pack.name, 0..pack.sealed_len).map_err(failed)?;
+        let mut fetch = |range| slice(&key, &body, range);
+        let reader = PackReader::open(self.indexed.identities(pack.kind)?, pack.sealed_len, fetch);
+        let read = reader.and_then(|reader| {
+            reader.read_whole(&mut fetch, |kind, id, chunk| self.indexed.verify(kind, id, chunk))
+        });
+        read.map(drop).map_err(|error| pack_error(pack.name, error))
+    }
+
+    pub fn finish(&self) -> Result<Vec<PackName>, CollectError> {
+        let mut state = lock(&self.unpublished);
+        while let Some(lane) = state.open.keys().next().copied() {
+            self.upload(&mut state, lane)?;
+        }
+        state.wait(0)?;
+        self.publish(&mut state)?;
+        Ok(std::mem::take(&mut state.written))
+    }
+}

@@ -1,0 +1,115 @@
+//! Reads the chunks of a lot, to sketch them and to compress them in their new order.
+
+use std::sync::Mutex;
+
+use bytes::Bytes;
+
+use crate::base::budget::Budget;
+use crate::base::ids::{ChunkId, ChunkKind};
+use crate::base::monitor::Interrupt;
+use crate::index::rows::{Location, PackRow};
+use crate::index::segment::SegmentRows;
+use crate::maintain::collect::copier::Moved;
+use crate::maintain::collect::error::CollectError;
+use crate::pack::block::{BlockCompressor, Summed};
+use crate::pack::grouping::Grouping;
+use crate::repo::read::{IndexedRepository, ReadError, pack_error};
+use crate::sys::parallel::{self, lock};
+
+/// What one download holds at most: its frames and its blocks.
+const DOWNLOAD_BYTES: usize = 12 << 20;
+
+/// The chunks of a new block.
+pub type Planned = (Grouping, Vec<Moved>);
+/// Takes a block's frame and its rows.
+type TakeFrame<'a> = dyn Fn(Grouping, &[u8], Vec<(ChunkId, u32)>) -> Result<(), CollectError> + Sync + 'a;
+
+#[derive(Clone, Copy)]
+pub struct LotReader<'a> {
+    pub indexed: &'a IndexedRepository,
+    pub interrupt: &'a Interrupt,
+}
+
+impl LotReader<'_> {
+    /// The chunks of `pack` in storage order, by its own directory. That saves a pass over the index for each lot.
+    pub fn chunks_of(&self, pack: &PackRow) -> Result<Vec<Moved>, ReadError> {
+        let reader = self.indexed.pack_reader(&pack.name, pack.kind, pack.sealed_len)?;
+        let directory = reader.read_directory(&mut |range| self.indexed.fetch(&pack.name, range));
+        let mut rows = SegmentRows::default();
+        rows.add_pack(*pack, &directory.map_err(|error| pack_error(pack.name, error))?);
+        let chunks = rows.chunks.iter();
+        Ok(chunks
+            .filter_map(|one| Some((one.id, Location::join(pack, &rows.blocks[one.block as usize], one)?)))
+            .collect())
+    }
+
+    /// What `make` makes of the contents of each of `chunks`, which are not verified.
+    pub fn map<T: Send>(
+        &self,
+        chunks: impl Iterator<Item = Location>,
+        make: impl Fn(&[u8]) -> T + Sync,
+    ) -> Result<Vec<T>, CollectError> {
+        let spans = self.indexed.spans(chunks.zip(0usize..).collect());
+        let downloads =
+            self.indexed.repository().client().at_once(Budget::of_process().fetch_bytes() / DOWNLOAD_BYTES);
+        let made = parallel::try_map(downloads.max(parallel::workers(0)), &spans, |span| {
+            if self.interrupt.is_set() {
+                return Err(CollectError::Interrupted);
+            }
+            let of = |((place, at), block): (&(Location, usize), Bytes)| {
+                (*at, make(&block[place.offset as usize..][..place.len as usize]))
+            };
+            Ok(span
+                .iter()
+                .zip(self.indexed.read_span(span).map_err(CollectError::Repack)?)
+                .map(of)
+                .collect::<Vec<_>>())
+        })?;
+        let mut made: Vec<(usize, T)> = made.into_iter().flatten().collect();
+        made.sort_unstable_by_key(|(at, _)| *at);
+        Ok(made.into_iter().map(|(_, one)| one).collect())
+    }
+
+    /// Verifies and compresses `blocks`, as many at a time as memory allows.
+    pub fn compress(&self, mut blocks: &[Planned], take: &TakeFrame<'_>) -> Result<(), CollectError> {
+        let idle = Mutex::new(Vec::new());
+        while !blocks.is_empty() {
+            let mut room = Budget::of_process().regroup_bytes();
+            let fits = |(_, chunks): &&Planned| {
+                room.checked_sub(raw_bytes(chunks)).map(|left| room = left).is_some()
+            };
+            let batch;
+            (batch, blocks) = blocks.split_at(blocks.iter().take_while(fits).count().max(1));
+            let contents = self
+                .map(batch.iter().flat_map(|(_, chunks)| chunks).map(|(_, place)| *place), <[u8]>::to_vec)?;
+            let mut rest = &contents[..];
+            let filled: Vec<_> =
+                batch.iter().filter_map(|block| Some((block, rest.split_off(..block.1.len())?))).collect();
+            parallel::try_map(parallel::workers(0), &filled, |((grouping, chunks), contents)| {
+                let sums = chunks.iter().zip(*contents).map(|(chunk, plain)| self.verified(chunk, plain));
+                let (sums, mut frame) = (sums.collect::<Result<Vec<_>, _>>()?, Vec::new());
+                let mut compressor = lock(&idle)
+                    .pop()
+                    .map_or_else(BlockCompressor::for_versions, Ok)
+                    .map_err(CollectError::Compress)?;
+                let rows = compressor
+                    .compress(&mut contents.concat(), &sums, &mut frame)
+                    .map_err(CollectError::Compress)?;
+                lock(&idle).push(compressor);
+                take(*grouping, &frame, rows)
+            })?;
+        }
+        Ok(())
+    }
+
+    fn verified(&self, (id, place): &Moved, plain: &[u8]) -> Result<Summed, CollectError> {
+        let chunk = Summed::of(plain, |plain| self.indexed.id_of(ChunkKind::Data, plain));
+        chunk
+            .known_as(id)
+            .map_err(|_| CollectError::Repack(ReadError::Mismatch { id: *id, pack: place.pack }))
+    }
+}
+
+fn raw_bytes(chunks: &[Moved]) -> usize {
+    chunks.iter().map(|(_, place)| place.len as usize).sum()
+}

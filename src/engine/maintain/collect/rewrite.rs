@@ -1,0 +1,81 @@
+//! The part of a collection that writes packs: it regroups and repacks before anything is condemned.
+
+use std::collections::HashSet;
+
+use super::error::CollectError;
+use super::live::Live;
+use super::mark::Marked;
+use super::regroup::{RegroupLimits, Regrouped, regroup};
+use super::{Context, Run, repack};
+use crate::base::ids::PackName;
+use crate::base::role::Role;
+use crate::pack::grouping::Grouping;
+use crate::repo::open::survey::Survey;
+use crate::store::error::StoreError;
+
+impl Run<'_> {
+    pub(super) fn regrouping(&self) -> Option<RegroupLimits> {
+        let can_write = !(self.options.is_dry_run || self.options.only_deletes || self.report.lacked_room);
+        self.options
+            .regroup
+            .filter(|_| can_write && self.context.repository.keyring().role() == Role::Restorer)
+    }
+
+    /// The packs to repack.
+    pub(super) fn wasteful(
+        &self,
+        survey: &Survey,
+        marked: &Marked,
+    ) -> Result<HashSet<PackName>, CollectError> {
+        let Some(limits) = self.options.repack.filter(|_| !self.report.lacked_room) else {
+            return Ok(HashSet::new());
+        };
+        Ok(repack::choose(&survey.stored, &marked.needed, &marked.wasteful()?, &limits))
+    }
+
+    /// Determines the packs that `live` needs once all that should be rewritten has been.
+    pub(super) fn mark_and_rewrite(&mut self, live: &Live) -> Result<(Survey, Marked), CollectError> {
+        let (mut survey, mut marked) = self.mark(live, &HashSet::new(), &HashSet::new(), None)?;
+        let Context { repository, monitor, interrupt, .. } = self.context;
+        let (wasteful, mut regrouped) = (self.wasteful(&survey, &marked)?, Regrouped::default());
+        if let Some(mut limits) = self.regrouping() {
+            limits.max_bytes = limits
+                .max_bytes
+                .saturating_sub(wasteful.iter().filter_map(|name| survey.stored.get(name)).sum());
+            regrouped =
+                regroup(self.context, (&survey, &marked, &live.kept.shown), limits, &|| self.is_late())?;
+        }
+        self.fresh.extend(&regrouped.written);
+        let (going, wasteful) = (&wasteful | &regrouped.emptied, &wasteful - &regrouped.emptied);
+        if !wasteful.is_empty() {
+            match repack::repack(&survey, &marked, (&wasteful, &going), monitor, interrupt, &|| {
+                self.is_late()
+            }) {
+                Ok(written) => self.fresh.extend(written),
+                // Deleting whole packs still works, and makes room for the next run.
+                Err(CollectError::Store(StoreError::Full { .. })) => self.report.lacked_room = true,
+                Err(error) => return Err(error),
+            }
+        }
+        if !wasteful.is_empty() || regrouped.has_stored {
+            let before = std::mem::take(&mut survey.stored);
+            drop(survey);
+            (survey, marked) = self.mark(live, &going, &HashSet::new(), Some(&marked))?;
+            // What has failed has not returned the names of its packs.
+            let is_own = |name: &PackName| {
+                self.report.lacked_room || self.fresh.contains(name) || Grouping::of(name) != Grouping::Plain
+            };
+            let new = survey.stored.iter().filter(|(name, _)| !before.contains_key(name) && is_own(name));
+            let sides = repository.pack_sides();
+            self.report.bytes_written +=
+                new.map(|(name, size)| size + sides.get(name).unwrap_or(&0)).sum::<u64>();
+        }
+        self.report.damaged.extend(marked.keep_intact_copies(&survey, &self.fresh, interrupt)?);
+        let emptied = |packs: &HashSet<PackName>| {
+            packs.iter().filter(|name| !marked.needed.contains_key(name)).count() as u64
+        };
+        self.report.packs_repacked += emptied(&wasteful);
+        self.report.packs_regrouped += emptied(&regrouped.emptied);
+        Ok((survey, marked))
+    }
+}

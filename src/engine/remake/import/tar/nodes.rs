@@ -1,0 +1,140 @@
+//! The nodes of an archive's tree, in tables that move to the disk when there are many.
+
+use std::hash::{BuildHasher as _, RandomState};
+
+use crate::repo::tree::{Entry, EntryKind, TreeError, decode_entry, encode_entry};
+use crate::sys::table::Table;
+
+/// The number of `/`. That is nobody's child, so in a link it stands for none.
+pub const ROOT: usize = 0;
+
+const TAG_BITS: u32 = 24;
+
+/// A start and an end in [`Nodes::text`].
+type Stretch = (usize, usize);
+
+#[derive(Clone, Copy, Default)]
+struct Node {
+    parent: usize,
+    name: Stretch,
+    /// Its line in a tree; empty for a directory that is no member itself.
+    line: Stretch,
+    is_leaf: bool,
+    last_child: usize,
+    earlier_sibling: usize,
+}
+
+/// Each node has a higher number than its directory.
+pub struct Nodes {
+    rows: Table<Node>,
+    text: Table<u8>,
+    /// The nodes by parent and name, with linear probing: each number with [`TAG_BITS`] of its hash below it. They are
+    /// asked at random, so they stay in memory, at about 12 bytes a node.
+    slots: Vec<u64>,
+    hasher: RandomState,
+}
+
+impl Nodes {
+    pub fn new() -> Self {
+        let mut nodes = Self {
+            rows: Table::default(),
+            text: Table::default(),
+            slots: Vec::new(),
+            hasher: RandomState::new(),
+        };
+        nodes.rows.push(Node::default());
+        nodes.rehash();
+        nodes
+    }
+
+    pub fn count(&self) -> usize {
+        self.rows.len()
+    }
+
+    pub fn name(&self, at: usize) -> &[u8] {
+        &self.text[self.rows[at].name.0..self.rows[at].name.1]
+    }
+
+    pub fn is_directory(&self, at: usize) -> bool {
+        !self.rows[at].is_leaf
+    }
+
+    pub fn is_member(&self, at: usize) -> bool {
+        self.rows[at].line != Stretch::default()
+    }
+
+    pub fn has_children(&self, at: usize) -> bool {
+        self.rows[at].last_child != ROOT
+    }
+
+    pub fn entry(&self, at: usize) -> Result<Option<Entry>, TreeError> {
+        let line = &self.text[self.rows[at].line.0..self.rows[at].line.1];
+        self.is_member(at).then(|| decode_entry(line.trim_ascii_end(), 1)).transpose()
+    }
+
+    pub fn set_entry(&mut self, at: usize, entry: &Entry) -> Result<(), TreeError> {
+        let mut line = Vec::new();
+        encode_entry(entry, &mut line)?;
+        self.rows[at].line = self.keep(&line);
+        self.rows[at].is_leaf = entry.kind != EntryKind::Dir;
+        Ok(())
+    }
+
+    /// In the order of their names.
+    pub fn children(&self, at: usize) -> Vec<usize> {
+        let all = std::iter::successors(Some(self.rows[at].last_child), |child| {
+            Some(self.rows[*child].earlier_sibling)
+        });
+        let mut children: Vec<usize> = all.take_while(|child| *child != ROOT).collect();
+        children.sort_unstable_by_key(|child| self.name(*child));
+        children
+    }
+
+    pub fn find(&self, parent: usize, name: &[u8]) -> Option<usize> {
+        self.search(parent, name).ok()
+    }
+
+    pub fn find_or_add(&mut self, parent: usize, name: &[u8]) -> usize {
+        let (slot, tag) = match self.search(parent, name) {
+            Ok(known) => return known,
+            Err(free) => free,
+        };
+        let new = self.count();
+        let (name, earlier_sibling) =
+            (self.keep(name), std::mem::replace(&mut self.rows[parent].last_child, new));
+        self.rows.push(Node { parent, name, earlier_sibling, ..Node::default() });
+        self.slots[slot] = (new as u64) << TAG_BITS | tag;
+        if self.count() * 8 > self.slots.len() * 7 {
+            self.rehash();
+        }
+        new
+    }
+
+    fn keep(&mut self, bytes: &[u8]) -> Stretch {
+        self.text.extend_from_slice(bytes);
+        (self.text.len() - bytes.len(), self.text.len())
+    }
+
+    /// The child of this name, or else the slot and the tag that it would have.
+    fn search(&self, parent: usize, name: &[u8]) -> Result<usize, (usize, u64)> {
+        let hash = self.hasher.hash_one((parent, name));
+        let (mut slot, tag) = (hash as usize % self.slots.len(), hash >> (64 - TAG_BITS));
+        while let held @ 1.. = self.slots[slot] {
+            let at = (held >> TAG_BITS) as usize;
+            if held % (1 << TAG_BITS) == tag && self.rows[at].parent == parent && self.name(at) == name {
+                return Ok(at);
+            }
+            slot = (slot + 1) % self.slots.len();
+        }
+        Err((slot, tag))
+    }
+
+    fn rehash(&mut self) {
+        self.slots = vec![0; self.count() * 2];
+        for at in 1..self.count() {
+            if let Err((slot, tag)) = self.search(self.rows[at].parent, self.name(at)) {
+                self.slots[slot] = (at as u64) << TAG_BITS | tag;
+            }
+        }
+    }
+}

@@ -1,0 +1,247 @@
+//! Reads from a large repository with only the part of its index that is needed.
+//!
+//! A chunk that the index lacks so far is sought in three steps. The lookup table names its pack, whose directory
+//! is read, or whose whole segment once that is cheaper. Then come the segments that are newer than the table:
+//! first those of the snapshot's host, the newest first. The last step is the whole index.
+//!
+//! Only a chunk in a pack that is stored and not known to be damaged is found in this way. At any sign of
+//! trouble the index is completed, so that nothing is called lost or damaged on a part of the evidence.
+
+use std::cell::OnceCell;
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
+use std::sync::Mutex;
+
+use crate::base::budget::Budget;
+use crate::base::ids::{ChunkId, ChunkKind, PackName, SegmentName, SnapshotId};
+use crate::index::fetch::{self, SegmentListing};
+use crate::index::lookup::LookupTable;
+use crate::index::rows::{Location, PackRow};
+use crate::index::segment::{self, SegmentRows};
+use crate::pack::reader::pack_key;
+use crate::repo::read::{IndexedRepository, ReadError};
+use crate::store::key::Key;
+use crate::sys::parallel::{self, lock};
+
+/// What the round trips for one pack's directory cost, in bytes of segments that could be fetched meanwhile.
+const DIRECTORY_BYTES: u64 = 512 << 10;
+const DIRECTORIES_MAX: usize = 64;
+/// Directories that are read in the place of a segment that has been replaced since the table was made.
+const STALE_MAX: u64 = 16;
+/// Packs that are asked for one at a time; then all that the index has so far are.
+const SINGLE_PACKS: usize = 8;
+/// The part of an index that describes as many packs as a listing returns in the time of one such request.
+const LISTED_BYTES: u64 = 256 << 10;
+
+#[derive(Debug, Default)]
+pub(super) struct PartialIndex {
+    listed: SegmentListing,
+    unread: HashSet<SegmentName>,
+    table: OnceCell<Option<LookupTable>>,
+    /// The snapshot that is being read.
+    snapshot: Option<SnapshotId>,
+    /// The newest comes first.
+    directories: VecDeque<SegmentRows>,
+    /// How often the table has pointed to each segment.
+    hits: HashMap<SegmentName, u64>,
+    /// The packs that were found in the store, with their lengths.
+    stored: HashMap<PackName, u64>,
+}
+
+impl PartialIndex {
+    /// `None` if it takes the whole index to tell.
+    fn find(
+        &mut self,
+        indexed: &IndexedRepository,
+        kind: ChunkKind,
+        id: &ChunkId,
+    ) -> Result<Option<Location>, ReadError> {
+        let mut found = self.at_hand(indexed, kind, id)?;
+        if found.is_none() && !self.unread.is_empty() {
+            // The table has then cost as much as the whole index would.
+            if self.hits.values().sum::<u64>() > STALE_MAX + fetch::cost_bytes(&self.listed) / DIRECTORY_BYTES
+            {
+                return Ok(None);
+            }
+            found = self.by_table(indexed, kind, id)?;
+        }
+        let mut bytes = DIRECTORY_BYTES;
+        while found.is_none()
+            && let Some(names) = self.next_recent(bytes)
+        {
+            self.load(indexed, &names)?;
+            (found, bytes) = (self.at_hand(indexed, kind, id)?, bytes.saturating_mul(2));
+        }
+        // A tree is read at once, whereas a plan relies on the packs of contents long before it reads them.
+        Ok(found.filter(|place| kind == ChunkKind::Meta || self.is_stored(indexed, place)))
+    }
+
+    fn at_hand(
+        &self,
+        indexed: &IndexedRepository,
+        kind: ChunkKind,
+        id: &ChunkId,
+    ) -> Result<Option<Location>, ReadError> {
+        let in_directories =
+            || self.directories.iter().filter_map(|rows| rows.find(id)).find(|place| place.kind == kind);
+        let found = indexed.index().find(kind, id)?;
+        if found.is_some_and(|found| found.is_disputed) {
+            return Ok(None);
+        }
+        Ok(found
+            .map(|found| found.place)
+            .filter(|place| !indexed.index().is_suspect(&place.pack))
+            .or_else(in_directories))
+    }
+
+    fn table(&mut self, indexed: &IndexedRepository) -> Option<&mut LookupTable> {
+        let repository = indexed.repository();
+        self.table
+            .get_or_init(|| LookupTable::find(repository.client(), repository.keyring().index_identities()));
+        self.table.get_mut()?.as_mut()
+    }
+
+    fn by_table(
+        &mut self,
+        indexed: &IndexedRepository,
+        kind: ChunkKind,
+        id: &ChunkId,
+    ) -> Result<Option<Location>, ReadError> {
+        for number in self.table(indexed).map(|table| table.packs_of(id)).unwrap_or_default() {
+            let Some((pack, segment)) = self.table(indexed).and_then(|table| table.pack(number)) else {
+                continue;
+            };
+            if pack.kind != kind || indexed.damage().packs.contains_key(&pack.name) {
+                continue;
+            }
+            let hits = *self.hits.entry(segment).and_modify(|hits| *hits += 1).or_insert(1);
+            let is_cheaper = match self.listed.get(&segment) {
+                Some(listed) => hits * DIRECTORY_BYTES < listed.bytes && !indexed.expects_all_trees(),
+                None => hits <= STALE_MAX,
+            };
+            // The directory of a cold pack cannot be read.
+            if !is_cheaper || self.read_directory(indexed, pack).is_none() {
+                self.load(indexed, &HashSet::from([segment]))?;
+            }
+            if let Some(place) = self.at_hand(indexed, kind, id)? {
+                return Ok(Some(place));
+            }
+        }
+        Ok(None)
+    }
+
+    fn read_directory(&mut self, indexed: &IndexedRepository, pack: PackRow) -> Option<()> {
+        let reader = indexed.pack_reader(&pack.name, pack.kind, pack.sealed_len).ok()?;
+        let Ok(directory) = reader.read_directory(&mut |range| indexed.fetch(&pack.name, range)) else {
+            // The length may be wrong.
+            indexed.forget_cached(&pack.name);
+            return None;
+        };
+        let mut rows = SegmentRows::default();
+        rows.add_pack(pack, &directory);
+        rows.sort();
+        let mut room = Budget::of_process().index_bytes();
+        self.directories.truncate(DIRECTORIES_MAX - 1);
+        self.directories
+            .retain(|rows| room.checked_sub(size_of_val(&rows.chunks[..])).map(|left| room = left).is_some());
+        self.directories.push_front(rows);
+        self.stored.insert(pack.name, pack.sealed_len);
+        Some(())
+    }
+
+    /// The most promising of the unread segments that the table does not know, for about `bytes`.
+    fn next_recent(&self, mut bytes: u64) -> Option<HashSet<SegmentName>> {
+        let table = self.table.get().and_then(Option::as_ref);
+        let is_recent = |name: &&SegmentName| table.is_none_or(|table| !table.segments().contains(name));
+        let is_own = |name: &SegmentName| self.snapshot.is_some_and(|id| segment::is_of_host(name, &id));
+        let mut recent: Vec<SegmentName> = self.unread.iter().filter(is_recent).copied().collect();
+        if recent.iter().any(is_own) {
+            recent.retain(is_own);
+        }
+        recent.sort_unstable_by_key(|name| (Reverse(self.listed[name].written), self.listed[name].bytes));
+        let fits = |name: &&SegmentName| {
+            bytes.checked_sub(self.listed[*name].cost_bytes()).map(|left| bytes = left).is_some()
+        };
+        let count = recent.iter().take_while(fits).count().max(1);
+        Some(recent.get(..count)?.iter().copied().collect())
+    }
+
+    fn load(&mut self, indexed: &IndexedRepository, names: &HashSet<SegmentName>) -> Result<(), ReadError> {
+        if !self.unread.is_disjoint(names) {
+            indexed.index().load(&self.listed, &|name| names.contains(name))?;
+            self.unread.retain(|name| !names.contains(name));
+        }
+        Ok(())
+    }
+
+    fn is_stored(&mut self, indexed: &IndexedRepository, place: &Location) -> bool {
+        if !self.stored.contains_key(&place.pack) {
+            let (repository, mut names) = (indexed.repository(), vec![place.pack]);
+            if self.stored.len() >= SINGLE_PACKS {
+                let packs = indexed.index().packs().into_iter().filter(|row| row.kind == ChunkKind::Data);
+                names = packs.map(|row| row.name).filter(|name| !self.stored.contains_key(name)).collect();
+            }
+            if names.len() as u64 * LISTED_BYTES > fetch::cost_bytes(&self.listed) {
+                self.stored.extend(repository.stored_packs(false).unwrap_or_default());
+            } else {
+                let client = repository.client();
+                let ask =
+                    |name: &PackName| Some((*name, client.stat(&Key::new(pack_key(name)).ok()?).ok()?.size));
+                self.stored
+                    .extend(parallel::map(client.at_once(names.len()), &names, ask).into_iter().flatten());
+            }
+        }
+        self.stored.get(&place.pack) == Some(&place.pack_len)
+    }
+}
+
+impl IndexedRepository {
+    /// With a listing, the index may lack any of those segments, and has not been compared with the store.
+    pub(in crate::repo) fn fetching_on_demand(mut self, listed: Option<SegmentListing>) -> Self {
+        let cached = self.index().segments();
+        self.partial = Mutex::new(listed.map(|listed| {
+            let unread = listed.keys().filter(|name| !cached.contains(name)).copied().collect();
+            PartialIndex { listed, unread, ..PartialIndex::default() }
+        }));
+        self
+    }
+
+    /// Announces which snapshot is read next.
+    pub fn expect_snapshot(&self, id: SnapshotId) {
+        lock(&self.partial).iter_mut().for_each(|partial| partial.snapshot = Some(id));
+    }
+
+    pub(super) fn find_in_part(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<Location>, ReadError> {
+        lock(&self.partial).as_mut().map_or(Ok(None), |partial| partial.find(self, kind, id))
+    }
+
+    /// Fetches what the index lacks. Returns false if it was whole already.
+    pub fn complete_index(&self) -> Result<bool, ReadError> {
+        let mut partial = lock(&self.partial);
+        if partial.is_some() {
+            self.index().refresh()?;
+            let stored = self.repository().stored_packs(false).map_err(ReadError::List)?;
+            self.index().keep_stored(&self.index().packs(), &stored);
+        }
+        Ok(partial.take().is_some())
+    }
+
+    /// The rows of the packs `names`, as far as the repository knows them.
+    pub fn pack_rows(&self, names: &BTreeSet<PackName>) -> Result<Vec<PackRow>, ReadError> {
+        loop {
+            let mut rows = self.index().packs();
+            rows.extend(
+                lock(&self.partial)
+                    .iter()
+                    .flat_map(|partial| &partial.directories)
+                    .flat_map(|rows| &rows.packs),
+            );
+            rows.retain(|row| names.contains(&row.name));
+            rows.sort_by_key(|row| row.name);
+            rows.dedup_by_key(|row| row.name);
+            if rows.len() == names.len() || !self.complete_index()? {
+                return Ok(rows);
+            }
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Makes sure that a pack is in the store before a backup relies on it.
+//!
+//! The index alone does not show that: a pack may be lost, and a suspended backup may publish packs that `prune`
+//! has deleted. Where one listing of all packs takes many requests, only the folders of the packs that the backup
+//! meets are listed, until that has taken as many. A writer has no right to ask for a single pack.
+
+use std::collections::HashMap;
+use std::sync::{PoisonError, RwLock};
+
+use crate::base::error_kind::chain;
+use crate::base::ids::{ChunkId, PackName};
+use crate::index::rows::PackRow;
+use crate::repo::open::Repository;
+use crate::repo::open::cache::{cache, cached};
+use crate::repo::read::IndexedRepository;
+use crate::store::error::StoreError;
+use crate::store::kind::ObjectKind;
+
+/// The cache file with the number of pages that the last whole listing had, if they were many.
+const FILE: &str = "pack-pages";
+const PAGE_OBJECTS: usize = 1000;
+const MANY_PAGES: usize = 5;
+/// A backup that needs a quarter of the folders will need them all.
+const FOLDERS_MAX: usize = 64;
+
+#[derive(Debug)]
+pub struct Presence {
+    /// The packs that the index had at first, and that have not been looked for. Sorted.
+    unseen: Vec<PackRow>,
+    folders_left: usize,
+    /// Packs that were looked for in vain.
+    gone: Vec<PackName>,
+}
+
+impl Presence {
+    /// How many folders a backup should list before it lists all packs; `None` to begin with that.
+    pub(in crate::repo) fn folders_worth_listing(repository: &Repository) -> Option<usize> {
+        let pages: usize = cached(repository, FILE);
+        (pages >= MANY_PAGES).then_some(pages.min(FOLDERS_MAX))
+    }
+
+    /// All packs that count as stored.
+    pub(in crate::repo) fn list_all(repository: &Repository) -> Result<HashMap<PackName, u64>, StoreError> {
+        let stored = repository.stored_packs(true)?;
+        let pages = stored.len().div_ceil(PAGE_OBJECTS);
+        if pages.max(cached(repository, FILE)) >= MANY_PAGES {
+            cache(repository, FILE, &pages);
+        }
+        Ok(stored)
+    }
+
+    fn has_seen(&self, pack: &PackName) -> bool {
+        self.unseen.binary_search_by_key(pack, |row| row.name).is_err()
+    }
+
+    /// Lists at least the folder of `pack`, and makes the index ignore what that lacks.
+    fn look_for(&mut self, indexed: &IndexedRepository, pack: &PackName) {
+        if self.has_seen(pack) {
+            return;
+        }
+        let (repository, lists_all) = (indexed.repository(), self.folders_left == 0);
+        self.folders_left = self.folders_left.saturating_sub(1);
+        let folder = format!("{}{:02x}/", ObjectKind::Pack.prefix(), pack.0[0]);
+        let stored = if lists_all { Self::list_all(repository) } else { repository.packs_in(&folder, true) };
+        let packs: Vec<PackRow> =
+            self.unseen.extract_if(.., |row| lists_all || row.name.0[0] == pack.0[0]).collect();
+        match stored {
+            Ok(stored) => self.gone.extend(indexed.index().keep_stored(&packs, &stored)),
+            Err(error) => {
+                repository.listener().warn(&format!(
+                    "data is stored again, because the packs cannot be listed: {}",
+                    chain(&error)
+                ));
+                indexed.index().keep_stored(&packs, &HashMap::new());
+            }
+        }
+    }
+}
+
+impl IndexedRepository {
+    /// With `folders`, the index has not been compared with the store.
+    pub(in crate::repo) fn listing_on_demand(mut self, folders: Option<usize>) -> Self {
+        let presence =
+            |folders_left| Presence { unseen: self.index().packs(), folders_left, gone: Vec::new() };
+        self.presence = folders.map(presence).map(RwLock::new);
+        self
+    }
+
+    /// If not, a backup has to ask for the chunks of unchanged files too.
+    pub fn knows_lost_packs(&self) -> bool {
+        self.presence.is_none()
+    }
+
+    /// The packs that this key would rely on, and that [`Self::is_stored`] has found missing.
+    pub fn missed_packs(&self) -> Vec<PackName> {
+        let mut gone = self
+            .presence
+            .as_ref()
+            .map(|presence| presence.read().unwrap_or_else(PoisonError::into_inner).gone.clone())
+            .unwrap_or_default();
+        if !gone.is_empty() {
+            let relied_on = self.index().relied_on();
+            gone.retain(|pack| relied_on.contains(pack));
+        }
+        gone
+    }
+
+    /// Whether a backup may refer to the chunk `id` without storing it.
+    pub fn is_stored(&self, id: &ChunkId) -> bool {
+        let Some(presence) = &self.presence else { return self.index().contains(id) };
+        loop {
+            // Held from the look-up on, or another thread might find the pack missing in between.
+            let known = presence.read().unwrap_or_else(PoisonError::into_inner);
+            let Some(pack) = self.index().holder(id) else { return false };
+            if known.has_seen(&pack) {
+                return true;
+            }
+            drop(known);
+            presence.write().unwrap_or_else(PoisonError::into_inner).look_for(self, &pack);
+        }
+    }
+}
