@@ -3642,6 +3642,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('-n', '-n', [CompletionResultType]::ParameterName, 'Show what would be freed, and delete nothing')
             [CompletionResult]::new('--dry-run', '--dry-run', [CompletionResultType]::ParameterName, 'Show what would be freed, and delete nothing')
             [CompletionResult]::new('--delete-only', '--delete-only', [CompletionResultType]::ParameterName, 'Only delete, and leave the index to the next run: for a full store')
+            [CompletionResult]::new('--no-regroup', '--no-regroup', [CompletionResultType]::ParameterName, 'Do not regroup old versions')
             [CompletionResult]::new('--take-over', '--take-over', [CompletionResultType]::ParameterName, 'Take over from the machine that has pruned so far')
             [CompletionResult]::new('--delete-revoked', '--delete-revoked', [CompletionResultType]::ParameterName, 'Also delete snapshots that appeared after their key was removed')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print one JSON document on standard output, and nothing else there')

@@ -7856,7 +7856,7 @@ _lifeboat() {
             return 0
             ;;
         lifeboat__subcmd__prune)
-            opts="-n -r -i -q -v -h --dry-run --delete-only --max-time --max-unused --max-repack --take-over --delete-revoked --patience --repo --config --identity --passphrase-file --passphrase-command --passphrase-fd --cache-dir --state-dir --memory-limit --limit-upload --limit-download --connections --as-of --json --quiet --verbose --no-progress --color --help"
+            opts="-n -r -i -q -v -h --dry-run --delete-only --max-time --max-unused --max-repack --no-regroup --take-over --delete-revoked --patience --repo --config --identity --passphrase-file --passphrase-command --passphrase-fd --cache-dir --state-dir --memory-limit --limit-upload --limit-download --connections --as-of --json --quiet --verbose --no-progress --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

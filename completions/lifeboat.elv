@@ -3528,6 +3528,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand -n 'Show what would be freed, and delete nothing'
             cand --dry-run 'Show what would be freed, and delete nothing'
             cand --delete-only 'Only delete, and leave the index to the next run: for a full store'
+            cand --no-regroup 'Do not regroup old versions'
             cand --take-over 'Take over from the machine that has pruned so far'
             cand --delete-revoked 'Also delete snapshots that appeared after their key was removed'
             cand --json 'Print one JSON document on standard output, and nothing else there'

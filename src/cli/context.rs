@@ -411,9 +411,11 @@ impl Context {
 
     /// Says so if the process has taken more memory than it was told to.
     pub fn report_memory(&self) {
+        // Only a command that has gone by a limit has read the configuration for it.
         let configured = || self.settings().ok()?.defaults.memory_limit;
-        if let Some(peak) = memory::peak_bytes().filter(|peak| *peak > Budget::of_process().limit_bytes())
+        if Budget::of_process().limit_bytes() < u64::MAX
             && let Some(asked) = self.global.memory_limit.or_else(configured).filter(|bytes| *bytes > 0)
+            && let Some(peak) = memory::peak_bytes().filter(|peak| *peak > asked)
         {
             let (asked, peak) = (format::size(asked), format::size(peak));
             self.output

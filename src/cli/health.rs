@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
+use crate::base::time::Timestamp;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
 use crate::cli::secrets::OtherKeys;
@@ -28,6 +29,7 @@ use crate::repo::hosts;
 use crate::repo::open::Repository;
 use crate::repo::read::damage;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::choose::SnapshotList;
 use crate::rescue::state as rescues;
 use crate::rescue::state::Rescue;
 use crate::runbook::runs::Runs;
@@ -310,8 +312,21 @@ fn look_and(
     let asked = SystemClock.now();
     let overview = hosts::overview(repository, asked)?;
     also(&overview.snapshots);
+    let has_loss = overview.has_loss;
+    Ok((seen_in(repository, title, overview, asked), has_loss))
+}
+
+/// Like [`look`], but reads no further records if `list` has left some out. Its counts are then too low.
+pub fn glance(repository: &Repository, title: &str, list: &SnapshotList) -> Result<Seen, Failure> {
+    if !list.is_partial {
+        return Ok(look(repository, title)?.0);
+    }
+    Ok(seen_in(repository, title, hosts::overview_of(repository, list.snapshots.clone())?, SystemClock.now()))
+}
+
+fn seen_in(repository: &Repository, title: &str, overview: hosts::Overview, asked: Timestamp) -> Seen {
     let seen = Seen::new(title, &overview.snapshots, 0, repository.machine_id().as_deref(), asked);
-    Ok((Seen { members: overview.members, ..seen }, overview.has_loss))
+    Seen { members: overview.members, ..seen }
 }
 
 /// Like [`look`], and records the answer for `status`.

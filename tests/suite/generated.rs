@@ -83,7 +83,14 @@ fn every_json_document_is_in_the_manual_and_none_besides() {
     schemas_in(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut found);
     found.remove("lifeboat.plan-file/1");
     assert!(found.remove("lifeboat.session/1"), "the scan finds what is there");
-    for record in ["lifeboat.evidence/1", "lifeboat.epoch/1", "lifeboat.decision/1", "lifeboat.removal/1"] {
+    for record in [
+        "lifeboat.evidence/1",
+        "lifeboat.epoch/1",
+        "lifeboat.decision/1",
+        "lifeboat.removal/1",
+        "lifeboat.lookup/1",
+        "lifeboat.newest/1",
+    ] {
         assert!(found.remove(record), "records in the repository are not printed: {record}");
     }
     assert!(found.remove("lifeboat.wal/1"), "nor are the headers of a database's log");

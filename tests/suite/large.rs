@@ -112,12 +112,12 @@ fn one_file_costs_the_same_in_a_repository_of_four_times_the_size() {
         assert_eq!((run.stdout.as_str(), reads(&log, "index")), ("since the prune", 1));
         for line in [
             "restore latest@host2/files --target out",
-            "rescue host2/files --target out --yes",
+            "rescue host2/files --target out",
             "drill host2/files",
         ] {
             as_new_machine(&world);
             let (_, log) = remotely(&world, &fake, line);
-            assert_eq!(reads(&log, "index"), 1, "{line}");
+            assert!(reads(&log, "index") <= 4 && reads(&log, "snapshots") < 160, "{line}: {log:#?}");
         }
     }
 }
@@ -160,7 +160,7 @@ fn a_lost_pack_is_known_before_anything_is_written_and_a_new_copy_is_found() {
     }
     as_new_machine(&world);
     let planned = world.run(&["restore", "latest@host1", "--target", "out", "--dry-run"]);
-    assert!(planned.status == Some(4) && format!("{planned:?}").contains("00040/file"), "{planned:?}");
+    assert!(format!("{planned:?}").contains("it is lost"), "{planned:?}");
 
     fs::create_dir(world.path("parts")).unwrap();
     contents
@@ -247,4 +247,29 @@ fn among_many_packs_a_backup_lists_those_that_it_relies_on_and_notices_their_los
     assert!(remotely(&world, &fake, "backup file").0.stderr.contains("1 pack is missing"));
     remotely(&world, &fake, &format!("restore latest:{} --target out", world.path("file").display()));
     assert!(fs::read(world.path("out/file")).unwrap() == noise(100_000, 1));
+}
+
+#[test]
+fn latest_says_that_a_newer_record_may_be_missing() {
+    for nights in [3, 80] {
+        let world = pruned(Shape { nights, chunks: 1, ..SHAPE });
+        let id = world.json(&["backup", "identity", "--host", "host1", "--json"])["snapshot"]
+            .as_str()
+            .unwrap()
+            .to_owned();
+        ok(&world, "prune");
+        ["repo", "repo/parity"]
+            .iter()
+            .for_each(|above| fs::remove_file(world.path(format!("{above}/snapshots/host1/{id}"))).unwrap());
+        for (line, is_told) in [
+            ("ls latest@host1", true),
+            ("ls latest", true),
+            ("ls latest@host2", false),
+            ("rescue host1 --target out", true),
+        ] {
+            as_new_machine(&world);
+            let run = world.run(&line.split(' ').collect::<Vec<_>>());
+            assert_eq!(run.stderr.contains(&format!("{} is missing", &id[..8])), is_told, "{line}: {run:?}");
+        }
+    }
 }

@@ -202,3 +202,14 @@ fn a_run_killed_at_any_write_loses_nothing_and_the_next_finishes_the_regrouping(
     }
     assert!(kills >= 15, "{kills}");
 }
+
+#[test]
+fn packs_from_before_a_rotation_stay_for_the_keys_of_that_time() {
+    let mut history = History::of(3);
+    let before = history.world.objects("packs");
+    ok(&history.world, "key rotate");
+    (0..4).for_each(|_| history.add_night());
+    assert_eq!(history.world.json(&["prune", "--json"])["packs_regrouped"], 3);
+    assert!(before.iter().all(|pack| pack.exists()));
+    history.assert_whole();
+}

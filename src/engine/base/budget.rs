@@ -66,7 +66,7 @@ impl Budget {
 
     /// Chunks that wait to be put into blocks with their other versions.
     pub fn regroup_bytes(self) -> usize {
-        self.share(5, 192 << 20)
+        self.share(5, 128 << 20)
     }
 
     /// The size of a pack that is put together in memory. Up to five are there at once.
@@ -81,7 +81,7 @@ impl Budget {
 
     /// Rows of the index that are sorted in memory, while it is read from the repository.
     pub fn index_bytes(self) -> usize {
-        self.share(8, 48 << 20)
+        self.share(8, 32 << 20)
     }
 
     /// Contents that are on their way from a remote store.

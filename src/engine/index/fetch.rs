@@ -17,7 +17,7 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 use crate::store::refetch::{Unread, get_verified};
-use crate::sys::parallel;
+use crate::sys::{memory, parallel};
 
 /// Maximum number of segments fetched concurrently.
 const AT_ONCE: usize = 32;
@@ -28,6 +28,8 @@ const LISTINGS: usize = 5;
 const REQUEST_BYTES: u64 = 32 << 10;
 /// An index that costs less is fetched whole, and has no lookup table.
 const LARGE_BYTES: u64 = 4 << 20;
+/// Reading more than this would leave the buffers of a segment in the heap of each thread.
+const HUGE_BYTES: u64 = 128 << 20;
 
 #[derive(Clone, Copy, Debug)]
 pub struct ListedSegment {
@@ -115,6 +117,9 @@ impl Segments {
                 .map(|(name, one)| (name, &one.bytes))
                 .collect();
             missing.sort_unstable();
+            if missing.iter().fold(0u64, |sum, (_, bytes)| sum.saturating_add(**bytes)) > HUGE_BYTES {
+                memory::return_large_buffers();
+            }
             for (name, segment) in portions(&missing).flat_map(|names| {
                 parallel::map(self.client.at_once(names.len()).max(parallel::workers(0)), &names, |name| {
                     (*name, self.fetch(name))

@@ -193,7 +193,7 @@ impl Run {
             Some(last) if last.first < key && self.filter_rules_out(last, key) => return Ok(None),
             Some(_) => {}
         }
-        let end = self.groups.partition_point(|(first, _)| *first <= key);
+        let end = self.groups_up_to(key);
         let start = self.groups[..end].iter().rposition(|(first, _)| *first < key).unwrap_or(0);
         let mut buffer = [0; GROUP_ROWS * ROW_BYTES];
         for group in start..end {
@@ -211,6 +211,16 @@ impl Run {
             }
         }
         Ok(None)
+    }
+
+    /// The number of groups that begin at or before `key`. Ids are spread evenly, so a guess is nearly right, and
+    /// saves the cache misses of a binary search.
+    fn groups_up_to(&self, key: u64) -> usize {
+        let (count, is_before) = (self.groups.len(), |(first, _): &(u64, u64)| *first <= key);
+        let (guess, reach) = (((u128::from(key) * count as u128) >> 64) as usize, count.isqrt() / 8 + 1);
+        let near = guess.saturating_sub(reach)..count.min(guess + reach);
+        let found = near.start + self.groups[near.clone()].partition_point(is_before);
+        if near.start < found && found < near.end { found } else { self.groups.partition_point(is_before) }
     }
 
     fn filter_rules_out(&self, part: &Part, key: u64) -> bool {

@@ -7,6 +7,7 @@
 //! connections but never answers must not stop a command from exiting.
 
 use std::ops::Range;
+use std::path::Path;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
@@ -26,6 +27,7 @@ use crate::store::key::Key;
 use crate::store::prefetch::{Answer, Prefetch, Read};
 use crate::store::recall::Recall;
 use crate::store::replicas::Set;
+use crate::store::reserve;
 use crate::store::side::file;
 use crate::store::side::share::Share;
 use crate::store::side::watch::{Observer, Watch};
@@ -329,6 +331,14 @@ impl Client {
             part.archive().is_some_and(|archive| archive.may_be_cold(key))
                 || part.vault().is_some_and(|vault| vault.policy().is_some())
         })
+    }
+
+    /// An underlying directory that `bytes` more would fill, if there is one.
+    pub fn too_full_for(&self, bytes: u64) -> Option<String> {
+        self.parts()
+            .iter()
+            .map(|part| part.location())
+            .find(|location| !reserve::leaves_room(Path::new(location), bytes))
     }
 
     /// Whether any underlying store says that `key` is locked at `now`.

@@ -60,3 +60,8 @@ pub fn provide(root: &Target, location: &str, sharing: &Sharing, is_urgent: bool
     let _ = SystemRandom::new().fill(&mut bytes).map(|()| file.write_all(&bytes));
     let _ = file.sync_data();
 }
+
+/// Whether the directory `location` can take `bytes`, and still leave room to make the reserve. True if unknown.
+pub fn leaves_room(location: &Path, bytes: u64) -> bool {
+    !space::free(location).is_ok_and(|free| free.bytes < bytes.saturating_add(ROOM * BYTES as u64))
+}

@@ -13,7 +13,7 @@ use crate::health::roster::{Entry, covering, host_name};
 use crate::health::seen::NO_JOB;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::choose::host_of;
+use crate::repo::snapshot::choose::{SnapshotList, host_of};
 use crate::rescue::record::{Problem, Rehearsal};
 
 /// The jobs of other hosts, each with whether a table `[fleet.NAME]` covers it.
@@ -21,10 +21,10 @@ use crate::rescue::record::{Problem, Rehearsal};
 pub struct Others(Vec<(Entry, bool)>);
 
 impl Others {
-    pub fn read(context: &Context, repository: &Repository) -> Result<Self, Failure> {
+    pub fn read(context: &Context, repository: &Repository, list: &SnapshotList) -> Result<Self, Failure> {
         let name = context.repository(None)?.title();
-        let seen = match health::look(repository, &name) {
-            Ok((seen, _)) => seen,
+        let seen = match health::glance(repository, &name, list) {
+            Ok(seen) => seen,
             // A drill is most wanted when something is damaged, and reports that itself.
             Err(failure) if failure.kind() == ErrorKind::Damage => {
                 context

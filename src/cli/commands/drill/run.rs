@@ -35,7 +35,7 @@ use crate::repo::open::prefetch::Purpose;
 use crate::repo::open::{LocalPaths, Repository};
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::choose::series;
+use crate::repo::snapshot::choose::{SnapshotList, series};
 use crate::rescue;
 use crate::rescue::record::Rehearsal;
 use crate::rescue::whole::{is_selected, name_of};
@@ -76,8 +76,10 @@ fn drill(args: &RunArgs, context: &Context, choice: &RepositoryChoice) -> Result
     let (started, state_dir) = (SystemClock.now(), context.state_dir()?);
     let repository = opening::able(context, None, Role::Restorer, "restoring files")?;
     let remembering = repository.remembering();
-    let others = Others::read(context, &remembering)?;
-    let (subjects, missing) = subjects(args, context, &remembering, &others)?;
+    let snapshot_list =
+        read_named(&remembering, if args.fleet || args.is_of_all() { &[] } else { &args.names })?;
+    let others = Others::read(context, &remembering, &snapshot_list)?;
+    let (subjects, missing) = subjects(args, context, &remembering, &others, snapshot_list)?;
     let time: String = format::utc(started).chars().filter(|c| !"-:".contains(*c)).collect();
     let id = format!("{time}-{}", hex::encode(&random_bytes::<4>()));
     let (scratch, leftovers) = Scratch::create(&state_dir, &place(args, context), &id)?;
@@ -156,9 +158,8 @@ fn subjects(
     context: &Context,
     repository: &Repository,
     others: &Others,
+    mut snapshot_list: SnapshotList,
 ) -> Result<(Vec<Subject>, Vec<Missing>), Failure> {
-    let mut snapshot_list =
-        read_named(repository, if args.fleet || args.is_of_all() { &[] } else { &args.names })?;
     if !args.names.is_empty() {
         follow_renames(context, repository, &mut snapshot_list, &args.names);
     }

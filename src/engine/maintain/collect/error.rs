@@ -23,6 +23,8 @@ use crate::text::format;
 /// A collection that ended early. Nothing that a snapshot needs was deleted.
 #[derive(Debug, thiserror::Error)]
 pub enum CollectError {
+    #[error("{location} has too little room for the new packs")]
+    Cramped { location: String },
     #[error(transparent)]
     Key(#[from] KeyError),
     #[error("garbage cannot be collected")]
@@ -144,6 +146,7 @@ impl CollectError {
 
     pub fn kind(&self) -> ErrorKind {
         match self {
+            CollectError::Cramped { .. } => ErrorKind::Failed,
             // Collecting can wait until they are back.
             _ if self.lacks_replicas() => ErrorKind::NotNow,
             CollectError::Key(error) => error.kind(),

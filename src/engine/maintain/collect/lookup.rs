@@ -4,13 +4,17 @@
 //! The table is written whole whenever the segments have changed. It takes 8 bytes a chunk, and so a damaged one
 //! heals without anybody reading it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 
 use crate::base::error_kind::chain;
+use crate::base::ids::SnapshotId;
 use crate::index::fetch;
 use crate::index::lookup::{LookupTable, write};
 use crate::maintain::collect::live::Live;
+use crate::repo::census::Census;
 use crate::repo::open::Repository;
+use crate::repo::snapshot::choose::partial::may_be_latest;
 use crate::repo::snapshot::newest::NewestNote;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
@@ -34,14 +38,14 @@ fn try_renew(repository: &Repository, live: Live) -> Result<(), Box<dyn Error>> 
     let mut spent: Vec<Key> = listed.iter().map(|meta| meta.key.clone()).collect();
 
     let Live { census, clearance, .. } = live;
-    if let Some(key) = NewestNote::key(census.visibility()) {
+    let visibility = census.visibility();
+    if let Some(key) = NewestNote::key(&visibility.epoch, visibility.ledger.len()) {
         let stored: Vec<Key> = spent.extract_if(.., |other| *other == key).collect();
-        if NewestNote::read(client, keyring, census.visibility()).is_none()
-            && let Some(note) =
-                NewestNote::encode(keyring, census.visibility(), census.stored().map(|(entry, _)| entry))?
+        if visibility.newest_note(client, keyring).is_none()
+            && let Some(hosts) = newest_by_host(&census)
         {
             clearance.delete(client, &stored)?;
-            match client.create(&key, note.into()) {
+            match client.create(&key, NewestNote::encode(keyring, &visibility.epoch, hosts)?.into()) {
                 // Another collector was faster.
                 Err(StoreError::AlreadyExists { .. }) => {}
                 created => created?,
@@ -59,4 +63,14 @@ fn try_renew(repository: &Repository, live: Live) -> Result<(), Box<dyn Error>> 
         }
     }
     Ok(clearance.delete(client, &spent)?)
+}
+
+/// `None` unless the whole ledger has been read: a record that came back would be passed over.
+fn newest_by_host(census: &Census) -> Option<BTreeMap<String, BTreeSet<SnapshotId>>> {
+    let (ledger, mut hosts) = (&census.visibility().ledger, BTreeMap::<&str, Vec<_>>::new());
+    for (entry, _) in census.stored().filter(|(entry, _)| ledger.contains(&entry.id)) {
+        hosts.entry(&entry.host).or_default().extend(&entry.snapshot);
+    }
+    let is_whole = hosts.values().map(Vec::len).sum::<usize>() == ledger.len();
+    is_whole.then(|| hosts.into_iter().map(|(host, own)| (host.to_owned(), may_be_latest(&own))).collect())
 }

@@ -453,7 +453,9 @@ impl<'a> Run<'a> {
     /// Removes obsolete records.
     fn clear_away(&mut self) -> Result<(), CollectError> {
         let (newest, context, patience) = (self.newest()?, self.context, self.options.patience);
-        let (client, live) = (context.repository.client(), self.live()?);
+        let (client, mut live) = (context.repository.client(), self.live()?);
+        // A second copy of every record, which nothing here reads.
+        live.kept.shown = Vec::new();
         let (decisions, (sessions, epochs)) = client.beside(
             || client.beside(|| sweep::host_notes(&context, &live), || sweep::decisions(&context, &live)).1,
             || {

@@ -138,6 +138,7 @@ impl Regrouper<'_> {
         let (client, now) = (self.context.repository.client(), self.context.clock.now());
         let is_free = |one: &Candidate| {
             Key::new(pack_key(&one.pack.name)).is_ok_and(|key| !client.is_locked(&key, now))
+                && self.reader.has_newest_key(&one.pack)
         };
         lot = parallel::map(client.at_once(lot.len()), &lot, |one| is_free(one).then_some(*one))
             .into_iter()
@@ -242,9 +243,13 @@ impl Regrouper<'_> {
             blocks.into_iter().map(|(grouping, block)| (grouping, chunks(block))).collect();
         let mut others = chunks(others);
         let before: u64 = packs.iter().map(|one| one.needed_bytes).sum();
-        let gain = before.saturating_sub(stored_bytes(&others) + self.foresee(&blocks)?);
+        let after = stored_bytes(&others) + self.foresee(&blocks)?;
+        let gain = before.saturating_sub(after);
         if gain <= self.limits.min_gain_bytes.max(before / GAIN_PARTS) {
             return Ok(());
+        }
+        if let Some(location) = self.context.repository.client().too_full_for(after + after / 2) {
+            return Err(CollectError::Cramped { location });
         }
         self.done.has_stored = true;
         let (output, Context { monitor, interrupt, .. }) = (Output::reading_back(self.survey), self.context);

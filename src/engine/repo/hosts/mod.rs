@@ -10,11 +10,12 @@ mod briefs;
 pub mod members;
 pub mod notes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
+use crate::crypto::sign::PublicKey;
 use crate::repo::census::{Standing, take};
 use crate::repo::hosts::briefs::Briefs;
 use crate::repo::hosts::members::{Member, Roll};
@@ -24,7 +25,7 @@ use crate::repo::keys::slots::SlotError;
 use crate::repo::objects::evidence::EvidenceError;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::{Snapshot, SnapshotError, twins};
-use crate::repo::validity::epoch_store::EpochError;
+use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::store::error::StoreError;
 
 #[derive(Debug, thiserror::Error)]
@@ -83,8 +84,21 @@ pub fn overview(repository: &Repository, now: Timestamp) -> Result<Overview, Hos
     let there = listed.into_iter().zip(counts).filter(|(_, counts)| *counts);
     let mut snapshots: Vec<Snapshot> = there.filter_map(|(entry, _)| entry.snapshot.ok()).collect();
     twins::distinguish(snapshots.iter_mut());
+    Ok(Overview { members: members_of(&roll, &snapshots, &revoked), snapshots, has_loss })
+}
+
+/// Like [`overview`], from `snapshots` that were read already. It takes no census, and so sees no loss.
+pub fn overview_of(repository: &Repository, snapshots: Vec<Snapshot>) -> Result<Overview, HostsError> {
+    let revoked = epoch_store::newest_intact(repository.client(), repository.keyring())?.revoked;
+    Ok(Overview {
+        members: members_of(&Roll::read(repository)?, &snapshots, &revoked),
+        snapshots,
+        has_loss: false,
+    })
+}
+
+fn members_of(roll: &Roll, snapshots: &[Snapshot], revoked: &BTreeSet<PublicKey>) -> Vec<Member> {
     let signers: BTreeMap<&str, Option<&Certificate>> =
         snapshots.iter().map(|one| (one.host.as_str(), one.signer.as_ref())).collect();
-    let members = roll.members(&signers, &revoked);
-    Ok(Overview { snapshots, members, has_loss })
+    roll.members(&signers, revoked)
 }

@@ -4,6 +4,8 @@
 //! signs. A reader only needs the root's public key to distinguish an enrolled host's record from a forged
 //! one, even long after the slot was removed.
 
+use std::cell::RefCell;
+
 use serde::{Deserialize, Serialize};
 
 use crate::base::error_kind::ErrorKind;
@@ -74,6 +76,11 @@ pub struct SignedCertificate {
     pub signature: String,
 }
 
+thread_local! {
+    /// The certificate that was verified last, and by which key. The records of a host all have the same.
+    static VERIFIED: RefCell<Option<(PublicKey, SignedCertificate)>> = const { RefCell::new(None) };
+}
+
 impl SignedCertificate {
     /// Verifies the root key's signature and the repository, and returns the statement.
     pub fn verify(
@@ -85,8 +92,11 @@ impl SignedCertificate {
             return Err(CertificateError::Malformed);
         }
         let signature = signature_from_text(&self.signature).ok_or(CertificateError::Malformed)?;
-        root.verify(SIGN_CONTEXT, self.statement.as_bytes(), &signature)
-            .map_err(|_| CertificateError::Signature)?;
+        if !VERIFIED.with_borrow(|last| last.as_ref().is_some_and(|(by, one)| by == root && one == self)) {
+            root.verify(SIGN_CONTEXT, self.statement.as_bytes(), &signature)
+                .map_err(|_| CertificateError::Signature)?;
+            VERIFIED.set(Some((*root, self.clone())));
+        }
         let certificate: Certificate =
             serde_json::from_str(&self.statement).map_err(|_| CertificateError::Malformed)?;
         if certificate.repository != repository {

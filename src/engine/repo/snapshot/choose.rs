@@ -76,6 +76,8 @@ pub struct SnapshotList {
     pub dates: Dates,
     /// True if records were left unread; see [`partial`].
     pub is_partial: bool,
+    /// Snapshots that the ledger has, that nobody has forgotten, and that the store does not list.
+    pub missing: Vec<SnapshotId>,
 }
 
 /// The chosen snapshot, with remarks on the choice.
@@ -94,16 +96,21 @@ impl SnapshotList {
     pub fn read(client: &Client, keyring: &Keyring) -> Result<Self, SnapshotError> {
         keyring.meta_identities("listing snapshots")?;
         let (visibility, damage) = visible::Visibility::read_past_damage(client, keyring)?;
-        Ok(Self::of(&visibility, damage, super::list_all(client, keyring)?))
+        Ok(Self::of(&visibility, damage, super::list_all(client, keyring)?, |_| true))
     }
 
     fn of(
         visibility: &visible::Visibility,
         epoch_damage: Option<String>,
         listed: Vec<super::Listed>,
+        is_sought: impl Fn(&SnapshotId) -> bool,
     ) -> Self {
+        let stored: HashSet<SnapshotId> = listed.iter().map(|entry| entry.id).collect();
+        let mut missing: Vec<SnapshotId> = visibility.ledger.difference(&stored).copied().collect();
+        missing.retain(|id| is_sought(id) && !visibility.decisions.is_forgotten(id));
+        missing.sort_unstable();
         let (listed, revoked) = visible::among(visibility, listed);
-        let mut snapshot_list = Self { epoch_damage, revoked, ..Self::default() };
+        let mut snapshot_list = Self { epoch_damage, revoked, missing, ..Self::default() };
         for entry in listed {
             match entry.snapshot {
                 Ok(snapshot) => snapshot_list.snapshots.push(snapshot),
@@ -219,8 +226,20 @@ impl SnapshotList {
         let warning = (name.base == Base::Latest)
             .then(|| dates(&candidates, found, &misdated, now))
             .flatten()
-            .or(doubt);
+            .or(doubt)
+            .or_else(|| {
+                self.loss(Some(&snapshot.host).filter(|_| name.host.is_some() || !filter.hosts.is_empty()))
+            });
         Ok(Chosen { snapshot: snapshot.clone(), note, warning, damage: self.damage(is_host) })
+    }
+
+    /// Says that a record of `host`, or of any, is missing: nobody can tell whether it is the one that was meant.
+    fn loss(&self, host: Option<&String>) -> Option<String> {
+        let id = self.missing.iter().find(|id| host.is_none_or(|host| super::belongs(host, id)))?;
+        Some(format!(
+            "snapshot {} is missing from the store, and may be newer; run `lifeboat check`",
+            id.short()
+        ))
     }
 
     fn by_id(
@@ -301,7 +320,7 @@ impl SnapshotList {
         later.max_by_key(|one| one.number()).unwrap_or(newest)
     }
 
-    /// Warnings about misdated snapshots that `newest_of_each` skips or falls back on.
+    /// Warnings about misdated snapshots that `newest_of_each` skips or falls back on, and about missing ones.
     pub fn wrong_dates(&self, now: Timestamp) -> Vec<String> {
         let misdated = misdated(&self.snapshots.iter().collect::<Vec<_>>(), now);
         let mut all: BTreeMap<String, Vec<&Snapshot>> = BTreeMap::new();
@@ -310,7 +329,7 @@ impl SnapshotList {
             let found = own.iter().rposition(|snapshot| !misdated.contains(&snapshot.id));
             dates(own, found.unwrap_or(own.len() - 1), &misdated, now)
         };
-        all.values().filter_map(warning).collect()
+        all.values().filter_map(warning).chain(self.loss(None)).collect()
     }
 }
 

@@ -12,9 +12,9 @@ use crate::base::limits::RECORD_MAX_BYTES;
 use crate::base::role::Role;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::objects::record;
-use crate::repo::snapshot::{Listed, SnapshotError, belongs, choose};
-use crate::repo::validity::epoch::ListName;
-use crate::repo::validity::visible::Visibility;
+use crate::repo::snapshot::{SnapshotError, belongs};
+use crate::repo::validity::epoch::{Epoch, ListName};
+
 use crate::store::client::Client;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
@@ -33,42 +33,30 @@ pub struct NewestNote {
 }
 
 impl NewestNote {
-    /// The key of the note about the present ledger, unless that is too short to have one.
-    pub fn key(visibility: &Visibility) -> Option<Key> {
-        let ledger = visibility.epoch.ledger.filter(|_| visibility.ledger.len() >= MANY)?;
+    /// The key of the note about the ledger of `epoch`, unless its `count` of snapshots is too small for one.
+    pub fn key(epoch: &Epoch, count: usize) -> Option<Key> {
+        let ledger = epoch.ledger.filter(|_| count >= MANY)?;
         Key::new(format!("{}{ledger}", ObjectKind::Lookup.prefix())).ok()
     }
 
-    /// The note about the present ledger, if there is a valid one.
-    pub fn read(client: &Client, keyring: &Keyring, visibility: &Visibility) -> Option<Self> {
-        let object = client.get_bounded(&Self::key(visibility)?, RECORD_MAX_BYTES).ok()?;
+    /// The note about that ledger, if there is a valid one.
+    pub fn read(client: &Client, keyring: &Keyring, epoch: &Epoch, count: usize) -> Option<Self> {
+        let object = client.get_bounded(&Self::key(epoch, count)?, RECORD_MAX_BYTES).ok()?;
         let identities = keyring.meta_identities("reading snapshots").ok()?;
         let (note, signer) =
             record::unseal::<Self>(keyring, SIGN_CONTEXT, &object, identities, RECORD_MAX_BYTES).ok()?;
-        let is_trusted = signer.role >= Role::Maintainer
-            && visibility.epoch.removed().all(|key| *key != signer.public_key);
-        (is_trusted && note.schema == SCHEMA && note.ledger == visibility.epoch.ledger).then_some(note)
+        let is_trusted =
+            signer.role >= Role::Maintainer && epoch.removed().all(|key| *key != signer.public_key);
+        (is_trusted && note.schema == SCHEMA && note.ledger == epoch.ledger).then_some(note)
     }
 
-    /// The object of the note about the records `listed`, which come oldest first. `None` if they are not the whole
-    /// ledger: one that came back would be passed over.
-    pub fn encode<'a>(
+    pub fn encode(
         keyring: &Keyring,
-        visibility: &Visibility,
-        listed: impl Iterator<Item = &'a Listed>,
-    ) -> Result<Option<Vec<u8>>, SnapshotError> {
-        let mut hosts: BTreeMap<&str, Vec<_>> = BTreeMap::new();
-        for entry in listed.filter(|entry| visibility.ledger.contains(&entry.id)) {
-            hosts.entry(&entry.host).or_default().extend(&entry.snapshot);
-        }
-        if hosts.values().map(Vec::len).sum::<usize>() != visibility.ledger.len() {
-            return Ok(None);
-        }
-        let hosts =
-            hosts.into_iter().map(|(host, own)| (host.to_owned(), choose::partial::may_be_latest(&own)));
-        let note = Self { schema: SCHEMA.into(), ledger: visibility.epoch.ledger, hosts: hosts.collect() };
+        epoch: &Epoch,
+        hosts: BTreeMap<String, BTreeSet<SnapshotId>>,
+    ) -> Result<Vec<u8>, SnapshotError> {
+        let note = Self { schema: SCHEMA.into(), ledger: epoch.ledger, hosts };
         record::seal(keyring, SIGN_CONTEXT, &note, keyring.meta_recipient(), RECORD_MAX_BYTES)
-            .map(Some)
             .map_err(SnapshotError::Encode)
     }
 

@@ -67,6 +67,10 @@ impl Visibility {
         Ok((Self { epoch, ledger, decisions: Decisions::read(client, keyring)? }, Some(damage)))
     }
 
+    pub fn newest_note(&self, client: &Client, keyring: &Keyring) -> Option<NewestNote> {
+        NewestNote::read(client, keyring, &self.epoch, self.ledger.len())
+    }
+
     pub fn shows(&self, snapshot: &Snapshot) -> bool {
         self.counts(snapshot) && !self.decisions.is_forgotten(&snapshot.id)
     }
@@ -187,7 +191,7 @@ fn find_in_ledger(
     let mut ids =
         visibility.ledger.iter().filter(|id| id.0.starts_with(&start) && id.to_string().starts_with(digits));
     let id = ids.next().filter(|_| ids.next().is_none())?;
-    let note = NewestNote::read(client, keyring, visibility)?;
+    let note = visibility.newest_note(client, keyring)?;
     let host = note.host_of(id)?;
     let read = snapshot::read_object(client, keyring, &snapshot::object_key(host, id).ok()?, host, id).1;
     read.ok().filter(|snapshot| visibility.shows(snapshot))

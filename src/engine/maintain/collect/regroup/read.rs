@@ -13,6 +13,7 @@ use crate::maintain::collect::copier::Moved;
 use crate::maintain::collect::error::CollectError;
 use crate::pack::block::{BlockCompressor, Summed};
 use crate::pack::grouping::Grouping;
+use crate::pack::reader::PackReader;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
 use crate::sys::parallel::{self, lock};
 
@@ -41,6 +42,16 @@ impl LotReader<'_> {
         Ok(chunks
             .filter_map(|one| Some((one.id, Location::join(pack, &rows.blocks[one.block as usize], one)?)))
             .collect())
+    }
+
+    /// False for a pack from before a rotation: keys that were exported then must go on opening its data.
+    pub fn has_newest_key(&self, pack: &PackRow) -> bool {
+        let newest = self.indexed.repository().keyring().pack_recipient(pack.kind).to_string();
+        let mut identities = self.indexed.identities(pack.kind).unwrap_or_default().to_vec();
+        let older = identities.extract_if(.., |one| one.to_recipient().to_string() != newest).count();
+        older == 0
+            || PackReader::open(&identities, pack.sealed_len, |range| self.indexed.fetch(&pack.name, range))
+                .is_ok()
     }
 
     /// What `make` makes of the contents of each of `chunks`, which are not verified.

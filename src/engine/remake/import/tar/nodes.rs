@@ -69,7 +69,7 @@ impl Nodes {
 
     pub fn entry(&self, at: usize) -> Result<Option<Entry>, TreeError> {
         let line = &self.text[self.rows[at].line.0..self.rows[at].line.1];
-        self.is_member(at).then(|| decode_entry(line.trim_ascii_end(), 1)).transpose()
+        self.is_member(at).then(|| decode_entry(line, 1)).transpose()
     }
 
     pub fn set_entry(&mut self, at: usize, entry: &Entry) -> Result<(), TreeError> {

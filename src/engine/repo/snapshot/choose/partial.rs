@@ -123,8 +123,7 @@ impl<'a> RecordReader<'a> {
     }
 
     fn read_newest(&mut self, now: Timestamp) -> Result<(), SnapshotError> {
-        let Some(NewestNote { mut hosts, .. }) =
-            NewestNote::read(self.client, self.keyring, &self.visibility)
+        let Some(NewestNote { mut hosts, .. }) = self.visibility.newest_note(self.client, self.keyring)
         else {
             return self.read(|_, _| true);
         };
@@ -156,7 +155,16 @@ impl<'a> RecordReader<'a> {
     fn finish(mut self) -> SnapshotList {
         snapshot::sort(&mut self.listed);
         let is_partial = self.lacks_hosts || !self.unread.is_empty();
-        SnapshotList { is_partial, ..SnapshotList::of(&self.visibility, self.epoch_damage, self.listed) }
+        let unread: HashSet<SnapshotId> =
+            self.unread.iter().filter_map(|meta| Some(parse_key(meta.key.as_str())?.1)).collect();
+        // The ids of a host all end alike.
+        let hosts: HashSet<_> = self.listed.iter().map(|entry| entry.id.0[12..].to_vec()).collect();
+        let is_sought =
+            |id: &SnapshotId| (!self.lacks_hosts || hosts.contains(&id.0[12..])) && !unread.contains(id);
+        SnapshotList {
+            is_partial,
+            ..SnapshotList::of(&self.visibility, self.epoch_damage, self.listed, is_sought)
+        }
     }
 }
 
