@@ -238,7 +238,9 @@ pub fn read_named(repository: &Repository, names: &[String]) -> Result<SnapshotL
         });
         newest.into_iter().map(|one| one.host).collect()
     };
-    Ok(SnapshotList::read_selected(client, keyring, SystemClock.now(), select)?)
+    let mut snapshot_list = SnapshotList::read_selected(client, keyring, SystemClock.now(), select)?;
+    snapshot_list.miss_newest(|one| names.is_empty() || names.iter().any(|name| is_selected(name, one)));
+    Ok(snapshot_list)
 }
 
 /// Lets the jobs of a renamed host count for its new name, unless the old one is among the `names` that were typed.

@@ -250,26 +250,53 @@ fn among_many_packs_a_backup_lists_those_that_it_relies_on_and_notices_their_los
 }
 
 #[test]
-fn latest_says_that_a_newer_record_may_be_missing() {
+fn choosing_past_a_missing_record_that_may_be_newer_is_damage_until_it_is_given_up() {
     for nights in [3, 80] {
         let world = pruned(Shape { nights, chunks: 1, ..SHAPE });
-        let id = world.json(&["backup", "identity", "--host", "host1", "--json"])["snapshot"]
-            .as_str()
-            .unwrap()
-            .to_owned();
+        let ids = [0, 1, 2, 3].map(|_| {
+            world.json(&["backup", "identity", "--host", "host1", "--json"])["snapshot"]
+                .as_str()
+                .unwrap()
+                .to_owned()
+        });
         ok(&world, "prune");
-        ["repo", "repo/parity"]
-            .iter()
-            .for_each(|above| fs::remove_file(world.path(format!("{above}/snapshots/host1/{id}"))).unwrap());
-        for (line, is_told) in [
-            ("ls latest@host1", true),
-            ("ls latest", true),
-            ("ls latest@host2", false),
-            ("rescue host1 --target out", true),
-        ] {
+        let lose = |id: &str| {
+            for above in ["repo", "repo/parity"] {
+                fs::remove_file(world.path(format!("{above}/snapshots/host1/{id}"))).unwrap();
+            }
+        };
+        let anew = |line: &str| {
             as_new_machine(&world);
-            let run = world.run(&line.split(' ').collect::<Vec<_>>());
-            assert_eq!(run.stderr.contains(&format!("{} is missing", &id[..8])), is_told, "{line}: {run:?}");
+            let _ = fs::remove_dir_all(world.path("out"));
+            world.run(&line.split(' ').collect::<Vec<_>>())
+        };
+        lose(&ids[0]);
+        assert_eq!(anew("ls latest@host1").status, Some(0));
+        lose(&ids[3]);
+        for line in ["ls latest@host1", "ls latest", "rescue host1 --target out", "drill host1"] {
+            let run = anew(line);
+            assert!(run.status == Some(4) && run.stderr.contains(&ids[3][..8]), "{line}: {run:?}");
+            assert!(line.starts_with("ls") || run.stdout.contains(&ids[3][..8]), "{line}: {run:?}");
         }
+        for line in ["ls latest@host2", "rescue host2 --target out"] {
+            assert_eq!(anew(line).status, Some(0), "{line}");
+        }
+        world.run(&["check", "--accept", &format!("snapshot {}", ids[3])]);
+        assert_eq!(anew("ls latest@host1").status, Some(0));
+    }
+}
+
+#[test]
+fn latest_is_what_was_made_last_after_the_loss_of_both_state_and_clock() {
+    if !crate::skip::are_there(&["faketime"]) {
+        return;
+    }
+    for nights in [3, 80] {
+        let script = r#"save() { rm -rf state cache; mkdir state; echo one > state/machine; echo $2 > file; faketime -f $2 $1 backup file --host slow; }
+            is_last() { test "$($1 cat latest@slow:$PWD/file)" = -20d; }
+            save $1 +0d; save $1 -10d; save $1 -20d; is_last $1
+            $1 prune; is_last $1
+            $1 forget --host slow --keep-last 1; is_last $1"#;
+        crate::restoring::in_namespace(&pruned(Shape { nights, chunks: 1, ..SHAPE }), script);
     }
 }

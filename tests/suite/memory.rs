@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use lifeboat::pack::padding::padded_len;
 
 use crate::format::{has_tools, recover};
+use crate::restoring::in_namespace;
 use crate::world::{World, assert_same, files_below, make_sample, noise};
 
 const LEAST: [&str; 2] = ["--memory-limit", "64M"];
@@ -92,5 +93,17 @@ fn a_limit_that_cannot_be_kept_is_reported() {
         command.env("LIFEBOAT_PASSPHRASE", "correct horse battery staple");
         let run = crate::program::finish(command);
         assert_eq!((run.status, run.stderr.contains("could not be kept")), (Some(0), is_reported), "{run:?}");
+    }
+}
+
+#[test]
+fn a_container_that_shows_its_limit_only_in_meminfo_gets_small_packs() {
+    let world = World::new();
+    fs::write(world.path("noise"), noise(20 << 20, 3)).unwrap();
+    let script = "echo 'MemTotal:   262144 kB' > meminfo; mount --bind meminfo /proc/meminfo
+        $1 backup noise --limit-upload 10G";
+    if in_namespace(&world, script) {
+        let packs = world.objects("packs");
+        assert!(packs.len() > 4 && packs.iter().all(|pack| pack.metadata().unwrap().len() < 5 << 20));
     }
 }

@@ -201,7 +201,8 @@ fn any_range_of_a_large_file_is_right_with_little_memory_and_several_readers() {
         assert!(fs::read(mount.path("large")).unwrap() == *bytes);
     });
     // The file is still open.
-    mount.end_well();
+    let run = mount.end();
+    assert!(run.status == Some(0) && run.stderr.lines().all(|line| line.contains("memory limit")), "{run:?}");
     assert!(!world.path("mnt").exists());
 }
 

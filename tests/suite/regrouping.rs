@@ -8,6 +8,7 @@ use crate::dice::Dice;
 use crate::format::{has_tools, recover};
 use crate::large::{ok, reads, remotely, upload};
 use crate::plan::kill_at;
+use crate::restoring::in_namespace;
 use crate::world::{World, noise};
 
 /// Nightly dumps of a table in which rows change and appear everywhere.
@@ -156,16 +157,24 @@ fn locked_and_cold_packs_are_left_alone() {
 }
 
 #[test]
-fn a_damaged_old_pack_is_named_and_costs_no_other() {
+fn a_damaged_old_pack_is_recorded_for_backups_and_holds_up_no_other() {
     let mut history = History::of(1);
     let first = history.world.objects("packs").pop().unwrap();
-    (0..3).for_each(|_| history.add_night());
-    let (whole, packs) = (fs::read(&first).unwrap(), history.world.objects("packs"));
+    (0..4).for_each(|_| history.add_night());
+    let (world, whole) = (&history.world, fs::read(&first).unwrap());
     fs::write(&first, [&whole[..600_000], &vec![0; 500_000], &whole[1_100_000..]].concat()).unwrap();
-    assert!(ok(&history.world, "prune").stderr.contains(first.file_name().unwrap().to_str().unwrap()));
-    assert_eq!(history.world.objects("packs"), packs);
-    fs::write(&first, whole).unwrap();
-    assert!(ok(&history.world, "prune").stdout.contains("regrouped"));
+    let run = world.run(&["prune"]);
+    assert!(
+        run.status == Some(4) && run.stderr.contains(first.file_name().unwrap().to_str().unwrap()),
+        "{run:?}"
+    );
+    assert!(run.stdout.contains("regrouped") && first.exists(), "{run:?}");
+
+    fs::write(world.path("source/dump"), &history.nights[0].1).unwrap();
+    ok(world, "backup source");
+    assert_eq!(world.restore(&world.path("source"), "out", &[]).status, Some(0));
+    assert!(fs::read(world.path("out/dump")).unwrap() == history.nights[0].1);
+    ok(world, "prune");
     history.assert_whole();
 }
 
@@ -212,4 +221,15 @@ fn packs_from_before_a_rotation_stay_for_the_keys_of_that_time() {
     assert_eq!(history.world.json(&["prune", "--json"])["packs_regrouped"], 3);
     assert!(before.iter().all(|pack| pack.exists()));
     history.assert_whole();
+}
+
+#[test]
+fn a_disk_without_room_for_both_layouts_keeps_the_old_one() {
+    let history = History::of(6);
+    let script = r#"mv repo saved; mkdir repo; mount -t tmpfs -o size=40m none repo; cp -a saved/. repo
+        mount -o remount,size=$(($(du -sk repo | cut -f1) + 1000))k repo
+        $1 prune 2>said; grep 'too little room' said; diff -r saved/packs repo/packs; test -s repo/tmp/reserve
+        mount -o remount,size=400m repo
+        $1 prune | grep regrouped; $1 check --read-data"#;
+    in_namespace(&history.world, script);
 }

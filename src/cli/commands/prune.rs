@@ -201,7 +201,7 @@ fn collect_in(
     let state = client.store().replicas().map(|replicas| replicas.set().state());
     figures.replicas = state.map(|state| state.replicas.iter().map(Replica::from).collect());
     if let Some(pack) = report.damaged.first() {
-        let text = format!("pack {pack} is damaged, so other copies of its data were kept");
+        let text = format!("pack {pack} is damaged, so any other copies of its data were kept");
         context.output.warning(&format!("{text}; run `lifeboat check --read-data`"));
         return Ok(Outcome::Told(ErrorKind::Damage));
     }

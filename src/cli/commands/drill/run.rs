@@ -37,7 +37,7 @@ use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::{SnapshotList, series};
 use crate::rescue;
-use crate::rescue::record::Rehearsal;
+use crate::rescue::record::{FILES, Rehearsal, Verdict};
 use crate::rescue::whole::{is_selected, name_of};
 use crate::restore::options::Sample;
 use crate::store::directory_of;
@@ -180,6 +180,16 @@ fn subjects(
     let mut missing = undrilled(context, repository, &snapshot_list)?;
     missing.retain(|job| args.is_of_all() || args.names.iter().any(|name| is_named(name, job)));
     others.correct(&mut missing, args, now);
+    for one in snapshot_list.unreadable.iter().filter(|one| snapshot_list.missing.contains(&one.id)) {
+        let mut lost = Rehearsal { name: one.host.clone(), ..Rehearsal::default() };
+        lost.find(
+            Verdict::Damage,
+            FILES,
+            format!("snapshot {}", one.id.short()),
+            format!("{}, and may be the newest", one.why),
+        );
+        missing.push((one.host.clone(), lost));
+    }
     // A job's name does not select the hosts on which it rests.
     let is_meant = |name: &str, one: &Snapshot| {
         is_selected(name, one) && !(one.job.as_deref() == Some(name) && others.rests(one))

@@ -64,6 +64,8 @@ pub(super) struct Regrouped {
     /// Packs whose needed chunks are all in others now.
     pub emptied: HashSet<PackName>,
     pub written: Vec<PackName>,
+    /// Packs that were left out, because they have turned out to be damaged.
+    pub damaged: Vec<PackName>,
     /// True if packs may have been stored, even ones that were not published.
     pub has_stored: bool,
 }
@@ -86,7 +88,7 @@ pub(super) fn regroup(
     let mut regrouper =
         Regrouper { context, survey, marked, reader, limits, tried, done: Regrouped::default() };
     for lot in lots::find(marked, snapshots, may_move)?.into_iter().take_while(|_| !is_late()) {
-        match regrouper.take(lot) {
+        match regrouper.take_intact(lot) {
             Ok(()) => {}
             Err(_) if context.interrupt.is_set() => return Err(CollectError::Interrupted),
             // Another collector has deleted it.
@@ -131,6 +133,34 @@ struct Regrouper<'a> {
 }
 
 impl Regrouper<'_> {
+    fn take_intact(&mut self, mut lot: Vec<Candidate>) -> Result<(), CollectError> {
+        loop {
+            match self.take(lot.clone()) {
+                Err(CollectError::Repack(
+                    error @ (ReadError::Pack { pack, .. } | ReadError::Mismatch { pack, .. }),
+                )) if error.kind() == ErrorKind::Damage && lot.iter().any(|one| one.pack.name == pack) => {
+                    self.examine(pack)?;
+                    lot.retain(|one| one.pack.name != pack);
+                }
+                taken => return taken,
+            }
+        }
+    }
+
+    /// Reads what is needed of `pack` as a restore would, which notes the damaged blocks.
+    fn examine(&mut self, pack: PackName) -> Result<(), CollectError> {
+        let mut chunks: Vec<Moved> = Vec::new();
+        self.marked
+            .for_each_needed(&mut |id, place| chunks.extend((place.pack == pack).then_some((*id, *place))))?;
+        chunks.sort_unstable_by_key(|(_, place)| (place.block_offset, place.offset));
+        for block in chunks.chunk_by(|(_, one), (_, next)| one.block_offset == next.block_offset) {
+            // One failure notes the whole block.
+            let _ = block.iter().try_for_each(|(id, place)| self.survey.indexed.read_at(id, place).map(drop));
+        }
+        self.done.damaged.push(pack);
+        Ok(())
+    }
+
     fn take(&mut self, mut lot: Vec<Candidate>) -> Result<(), CollectError> {
         if !self.is_due(&lot) {
             return Ok(());

@@ -7,11 +7,15 @@ use super::live::Live;
 use super::mark::Marked;
 use super::regroup::{RegroupLimits, Regrouped, regroup};
 use super::{Context, Run, repack};
+use crate::base::error_kind::chain;
 use crate::base::ids::PackName;
 use crate::base::role::Role;
 use crate::pack::grouping::Grouping;
+use crate::pack::reader::pack_key;
 use crate::repo::open::survey::Survey;
+use crate::repo::read::damage;
 use crate::store::error::StoreError;
+use crate::store::key::Key;
 
 impl Run<'_> {
     pub(super) fn regrouping(&self) -> Option<RegroupLimits> {
@@ -33,6 +37,27 @@ impl Run<'_> {
         Ok(repack::choose(&survey.stored, &marked.needed, &marked.wasteful()?, &limits))
     }
 
+    /// Records the damaged packs that reading has met, so that backups store their data again.
+    fn remember_damage(&self, survey: &Survey) {
+        let Context { repository, machine, clock, .. } = self.context;
+        let mut packs = survey.indexed.newly_known(clock.now()).unwrap_or_default().packs;
+        // Another collector may have deleted one.
+        let is_stored = |name: &PackName| {
+            Key::new(pack_key(name)).is_ok_and(|key| repository.client().stat(&key).is_ok())
+        };
+        packs.retain(|name, bad| survey.indexed.damage().packs.get(name) != Some(bad) && is_stored(name));
+        if !packs.is_empty() {
+            let before = damage::load(repository);
+            let mut known = before.clone();
+            known.packs.extend(packs);
+            if let Err(error) = damage::save(repository, &before, &known, machine, clock.now()) {
+                repository
+                    .listener()
+                    .warn(&format!("the damage found cannot be recorded: {}", chain(&error)));
+            }
+        }
+    }
+
     /// Determines the packs that `live` needs once all that should be rewritten has been.
     pub(super) fn mark_and_rewrite(&mut self, live: &Live) -> Result<(Survey, Marked), CollectError> {
         let (mut survey, mut marked) = self.mark(live, &HashSet::new(), &HashSet::new(), None)?;
@@ -47,15 +72,16 @@ impl Run<'_> {
         }
         self.fresh.extend(&regrouped.written);
         let (going, wasteful) = (&wasteful | &regrouped.emptied, &wasteful - &regrouped.emptied);
-        if !wasteful.is_empty() {
-            match repack::repack(&survey, &marked, (&wasteful, &going), monitor, interrupt, &|| {
-                self.is_late()
-            }) {
-                Ok(written) => self.fresh.extend(written),
-                // Deleting whole packs still works, and makes room for the next run.
-                Err(CollectError::Store(StoreError::Full { .. })) => self.report.lacked_room = true,
-                Err(error) => return Err(error),
-            }
+        let repacked = (!wasteful.is_empty()).then(|| {
+            repack::repack(&survey, &marked, (&wasteful, &going), monitor, interrupt, &|| self.is_late())
+        });
+        self.report.damaged.extend(&regrouped.damaged);
+        self.remember_damage(&survey);
+        match repacked.transpose() {
+            Ok(written) => self.fresh.extend(written.into_iter().flatten()),
+            // Deleting whole packs still works, and makes room for the next run.
+            Err(CollectError::Store(StoreError::Full { .. })) => self.report.lacked_room = true,
+            Err(error) => return Err(error),
         }
         if !wasteful.is_empty() || regrouped.has_stored {
             let before = std::mem::take(&mut survey.stored);

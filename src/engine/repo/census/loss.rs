@@ -45,14 +45,17 @@ pub enum Trace {
 
 impl Loss {
     pub(super) fn new(trace: Trace, known: &KnownDamage) -> Self {
-        // A head is acknowledged on its machine, which then does not remember it.
-        let is_accepted = !matches!(trace, Trace::Head { .. })
-            && known.has_accepted(&format!("{} {}", trace.code(), trace.object()), &trace.parts());
-        Self { trace, is_accepted }
+        Self { is_accepted: trace.is_accepted(known), trace }
     }
 }
 
 impl Trace {
+    pub fn is_accepted(&self, known: &KnownDamage) -> bool {
+        // A head is acknowledged on its machine, which then does not remember it.
+        !matches!(self, Trace::Head { .. })
+            && known.has_accepted(&format!("{} {}", self.code(), self.object()), &self.parts())
+    }
+
     /// The code of its finding.
     pub fn code(&self) -> &'static str {
         match self {

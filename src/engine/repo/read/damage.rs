@@ -13,9 +13,11 @@ use serde::{Deserialize, Serialize};
 use crate::base::ids::{ChunkId, PackName, SnapshotId};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
+use crate::repo::keys::keyring::Keyring;
 use crate::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New};
 use crate::repo::open::Repository;
 use crate::repo::read::wear::Wear;
+use crate::store::client::Client;
 use crate::store::key::Key;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
@@ -78,8 +80,8 @@ fn file(repository: &Repository) -> PathBuf {
 
 /// The known damage of `repository`. Unreadable records are ignored, because backups must continue.
 pub fn load(repository: &Repository) -> KnownDamage {
-    let mut known = match list(repository).and_then(|keys| newest(repository, &keys)) {
-        Ok(found) => found.map(|(_, known)| known).unwrap_or_default(),
+    let mut known = match published(repository.client(), repository.keyring()) {
+        Ok(known) => known,
         Err(error) => {
             let why = std::error::Error::source(&error).map_or_else(String::new, |why| format!(": {why}"));
             let text = format!("{error}{why}; damage found by earlier checks is ignored");
@@ -98,22 +100,27 @@ pub fn load(repository: &Repository) -> KnownDamage {
     known
 }
 
+/// Like [`load`], without what only this machine knows.
+pub fn published(client: &Client, keyring: &Keyring) -> Result<KnownDamage, EvidenceError> {
+    Ok(newest(client, keyring, &list(client)?)?.unwrap_or_default().1)
+}
+
 /// The numbered objects. Any role can write here, so any number of them may be invalid.
-fn list(repository: &Repository) -> Result<BTreeMap<u32, Key>, EvidenceError> {
+fn list(client: &Client) -> Result<BTreeMap<u32, Key>, EvidenceError> {
     let directory = directory();
     let numbered = |key: Key| {
         let name = key.as_str().strip_prefix(&directory)?;
         Some((name.parse().ok().filter(|number| format!("{number:08}") == name)?, key))
     };
-    Ok(evidence::list(repository.client(), &directory)?.into_iter().filter_map(numbered).collect())
+    Ok(evidence::list(client, &directory)?.into_iter().filter_map(numbered).collect())
 }
 
 /// The newest valid record among `keys`, with its number.
 fn newest(
-    repository: &Repository,
+    client: &Client,
+    keyring: &Keyring,
     keys: &BTreeMap<u32, Key>,
 ) -> Result<Option<(u32, KnownDamage)>, EvidenceError> {
-    let (client, keyring) = (repository.client(), repository.keyring());
     for (&number, key) in keys.iter().rev() {
         match evidence::get::<KnownDamage>(client, keyring, key) {
             Ok(found) if evidence::require_signer(&found, Role::Maintainer).is_ok() => {
@@ -158,8 +165,8 @@ fn publish(
 ) -> Result<(), EvidenceError> {
     let mut attempts = 0;
     loop {
-        let keys = list(repository)?;
-        let (number, last) = newest(repository, &keys)?.unwrap_or_default();
+        let keys = list(repository.client())?;
+        let (number, last) = newest(repository.client(), repository.keyring(), &keys)?.unwrap_or_default();
         let all = last.clone().updated(before, known);
         if all == last {
             return Ok(());

@@ -3,6 +3,7 @@
 //! Unreadable records are skipped and reported, so that they do not hide readable ones; so are snapshots
 //! that a wrong clock has dated in the future.
 
+mod missing;
 pub mod name;
 pub mod partial;
 
@@ -96,7 +97,8 @@ impl SnapshotList {
     pub fn read(client: &Client, keyring: &Keyring) -> Result<Self, SnapshotError> {
         keyring.meta_identities("listing snapshots")?;
         let (visibility, damage) = visible::Visibility::read_past_damage(client, keyring)?;
-        Ok(Self::of(&visibility, damage, super::list_all(client, keyring)?, |_| true))
+        Ok(Self::of(&visibility, damage, super::list_all(client, keyring)?, |_| true)
+            .confirm_missing(client, keyring))
     }
 
     fn of(
@@ -226,20 +228,11 @@ impl SnapshotList {
         let warning = (name.base == Base::Latest)
             .then(|| dates(&candidates, found, &misdated, now))
             .flatten()
-            .or(doubt)
-            .or_else(|| {
-                self.loss(Some(&snapshot.host).filter(|_| name.host.is_some() || !filter.hosts.is_empty()))
-            });
-        Ok(Chosen { snapshot: snapshot.clone(), note, warning, damage: self.damage(is_host) })
-    }
-
-    /// Says that a record of `host`, or of any, is missing: nobody can tell whether it is the one that was meant.
-    fn loss(&self, host: Option<&String>) -> Option<String> {
-        let id = self.missing.iter().find(|id| host.is_none_or(|host| super::belongs(host, id)))?;
-        Some(format!(
-            "snapshot {} is missing from the store, and may be newer; run `lifeboat check`",
-            id.short()
-        ))
+            .or(doubt);
+        let host = Some(&snapshot.host).filter(|_| name.host.is_some() || !filter.hosts.is_empty());
+        let damage =
+            self.damage(is_host).or_else(|| self.loss(host, name.base == Base::Latest && name.back == 0));
+        Ok(Chosen { snapshot: snapshot.clone(), note, warning, damage })
     }
 
     fn by_id(
@@ -320,7 +313,7 @@ impl SnapshotList {
         later.max_by_key(|one| one.number()).unwrap_or(newest)
     }
 
-    /// Warnings about misdated snapshots that `newest_of_each` skips or falls back on, and about missing ones.
+    /// Warnings about misdated snapshots that `newest_of_each` skips or falls back on.
     pub fn wrong_dates(&self, now: Timestamp) -> Vec<String> {
         let misdated = misdated(&self.snapshots.iter().collect::<Vec<_>>(), now);
         let mut all: BTreeMap<String, Vec<&Snapshot>> = BTreeMap::new();
@@ -329,7 +322,7 @@ impl SnapshotList {
             let found = own.iter().rposition(|snapshot| !misdated.contains(&snapshot.id));
             dates(own, found.unwrap_or(own.len() - 1), &misdated, now)
         };
-        all.values().filter_map(warning).chain(self.loss(None)).collect()
+        all.values().filter_map(warning).collect()
     }
 }
 

@@ -178,12 +178,41 @@ pub fn distinguish<'a>(snapshots: impl Iterator<Item = &'a mut Snapshot>) {
         hosts.entry(snapshot.host.clone()).or_default().push(snapshot);
     }
     for mut snapshots in hosts.into_values() {
+        continue_numbering(&mut snapshots);
         drop_changing_names(&mut snapshots);
         let names = lines(&spans(&snapshots));
         for snapshot in snapshots {
             snapshot.twin =
                 snapshot.machine.as_ref().and_then(|machine| names.get(&machine.identity()).cloned());
         }
+    }
+}
+
+/// A machine that has lost its state directory has a new `since`, but numbers on from the store. If its clock is
+/// slow too, only the numbers show which snapshot is newer. So it gets its earlier `since`, which lets them count.
+fn continue_numbering(snapshots: &mut [&mut Snapshot]) {
+    let start = |machine: &Machine| (machine.identity(), machine.since.seconds);
+    // The numbers of copies and rewritten snapshots are in the order in which those were made.
+    let originals = snapshots.iter().filter(|one| one.origin.is_none() && one.replaces.is_none());
+    let mut made: Vec<(&Snapshot, &Machine)> = originals
+        .filter_map(|one| Some((&**one, one.machine.as_ref().filter(|machine| machine.name.is_some())?)))
+        .collect();
+    made.sort_by_key(|(one, machine)| (&machine.id, &machine.name, one.sequence));
+    let mut earlier: HashMap<(String, i64), Timestamp> = HashMap::new();
+    for own in made.chunk_by(|(_, one), (_, next)| (&one.id, &one.name) == (&next.id, &next.name)) {
+        let mut newest = own[0];
+        for &(one, machine) in own {
+            if one.time >= newest.0.time {
+                newest = (one, machine);
+            } else if one.finished < newest.0.time.min(newest.0.finished) {
+                let since = earlier.get(&start(newest.1)).copied().unwrap_or(newest.1.since);
+                earlier.insert(start(machine), since);
+            }
+        }
+    }
+    for machine in snapshots.iter_mut().filter_map(|one| one.machine.as_mut()).filter(|_| !earlier.is_empty())
+    {
+        machine.since = earlier.get(&start(machine)).copied().unwrap_or(machine.since);
     }
 }
 

@@ -29,7 +29,10 @@ pub fn may_be_latest(snapshots: &[&Snapshot]) -> BTreeSet<SnapshotId> {
         newest.insert((maker, &one.job, &one.sources, &one.tags, dumps), *one);
     }
     let ids: HashSet<SnapshotId> = newest.values().map(|one| one.id).collect();
-    let counts = |one: &&&Snapshot| ids.contains(&one.id) || newest.values().any(|last| is_slow(one, last));
+    let is_later = |one: &Snapshot, last: &Snapshot| {
+        is_slow(one, last) || one.origin.is_none() && one.sequence > last.sequence && one.finished < last.time
+    };
+    let counts = |one: &&&Snapshot| ids.contains(&one.id) || newest.values().any(|last| is_later(one, last));
     snapshots.iter().filter(counts).map(|one| one.id).collect()
 }
 
@@ -145,9 +148,14 @@ impl<'a> RecordReader<'a> {
                 awaited.remove(&entry.id);
             }
         }
-        // Machines that share a name are told apart by their whole histories.
-        self.read(|host, _| {
-            hosts.get(host).is_some_and(|awaited| !awaited.is_empty())
+        let unread = self.unread.iter().filter_map(|meta| Some(parse_key(meta.key.as_str())?.1));
+        let stored: HashSet<SnapshotId> = self.listed.iter().map(|entry| entry.id).chain(unread).collect();
+        let lacking: HashSet<&[u8]> = ledger.difference(&stored).map(|id| &id.0[12..]).collect();
+        // Machines that share a name are told apart by their whole histories. These also show whether a missing
+        // record has a successor.
+        self.read(|host, id| {
+            lacking.contains(&id.0[12..])
+                || hosts.get(host).is_some_and(|awaited| !awaited.is_empty())
                 || machines.get(host).is_some_and(|all| all.len() > 1)
         })
     }
@@ -164,6 +172,7 @@ impl<'a> RecordReader<'a> {
         SnapshotList {
             is_partial,
             ..SnapshotList::of(&self.visibility, self.epoch_damage, self.listed, is_sought)
+                .confirm_missing(self.client, self.keyring)
         }
     }
 }

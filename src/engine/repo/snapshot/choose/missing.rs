@@ -1,0 +1,62 @@
+//! Snapshots that the ledger has and the store does not list.
+//!
+//! Nobody can tell whether such a one is what a name means, so choosing past it counts as damage.
+
+use std::collections::HashSet;
+
+use super::{Skipped, SnapshotList, Unreadable};
+use crate::base::ids::SnapshotId;
+use crate::repo::census::loss::Trace;
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::layout::host_for_key;
+use crate::repo::read::damage;
+use crate::repo::snapshot::{Snapshot, belongs};
+use crate::repo::validity::visible::Visibility;
+use crate::store::client::Client;
+
+impl SnapshotList {
+    /// Does not miss what a person has given up, or what has been collected since the ledger was read.
+    pub(super) fn confirm_missing(mut self, client: &Client, keyring: &Keyring) -> Self {
+        if !self.missing.is_empty() {
+            let known = damage::published(client, keyring).unwrap_or_default();
+            self.missing.retain(|id| !Trace::Expected { id: *id }.is_accepted(&known));
+            if let Ok(now) = Visibility::read(client, keyring) {
+                self.missing.retain(|id| now.ledger.contains(id) && !now.decisions.is_forgotten(id));
+            }
+        }
+        self
+    }
+
+    /// With `only_newest`, leaves out those that a later snapshot has superseded.
+    fn missed(&self, only_newest: bool) -> impl Iterator<Item = &SnapshotId> {
+        let parents: HashSet<SnapshotId> = if only_newest && !self.missing.is_empty() {
+            self.snapshots.iter().filter_map(|one| one.parent).collect()
+        } else {
+            HashSet::new()
+        };
+        self.missing.iter().filter(move |id| !parents.contains(id))
+    }
+
+    /// Names a missing snapshot of `host`, or of any.
+    pub(super) fn loss(&self, host: Option<&String>, only_newest: bool) -> Option<Skipped> {
+        let id = self.missed(only_newest).find(|id| host.is_none_or(|host| belongs(host, id)))?.short();
+        Some(Skipped::damage(format!(
+            "snapshot {id} is missing from the store, and may be newer; run `lifeboat check`"
+        )))
+    }
+
+    /// Counts a missing snapshot as unreadable if it may be the newest of a host whose snapshots are wanted.
+    pub fn miss_newest(&mut self, is_wanted: impl Fn(&Snapshot) -> bool) {
+        let hosts: HashSet<&str> =
+            self.snapshots.iter().filter(|one| is_wanted(one)).map(|one| one.host.as_str()).collect();
+        // Nothing may be left of its host.
+        let unknown = self.snapshots.iter().all(&is_wanted).then_some(&"unknown");
+        let unreadable = |id: &SnapshotId| {
+            let host = host_for_key(hosts.iter().find(|host| belongs(host, id)).or(unknown)?);
+            let why = "it is missing from the store".to_owned();
+            Some(Unreadable { id: *id, host, why, is_withheld: false, lacks_key: false })
+        };
+        let missed: Vec<Unreadable> = self.missed(true).filter_map(unreadable).collect();
+        self.unreadable.extend(missed);
+    }
+}
