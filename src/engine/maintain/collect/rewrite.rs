@@ -10,6 +10,7 @@ use super::{Context, Run, repack};
 use crate::base::error_kind::chain;
 use crate::base::ids::PackName;
 use crate::base::role::Role;
+use crate::base::time::Timestamp;
 use crate::pack::grouping::Grouping;
 use crate::pack::reader::pack_key;
 use crate::repo::open::survey::Survey;
@@ -40,7 +41,7 @@ impl Run<'_> {
     /// Records the damaged packs that reading has met, so that backups store their data again.
     fn remember_damage(&self, survey: &Survey) {
         let Context { repository, machine, clock, .. } = self.context;
-        let mut packs = survey.indexed.newly_known(clock.now()).unwrap_or_default().packs;
+        let mut packs = survey.indexed.newly_known(Timestamp::default()).unwrap_or_default().packs;
         // Another collector may have deleted one.
         let is_stored = |name: &PackName| {
             Key::new(pack_key(name)).is_ok_and(|key| repository.client().stat(&key).is_ok())
