@@ -170,7 +170,7 @@ fn patterns_leave_out_what_restic_leaves_out() {
         done
         export TOP=$PWD/t; set -f
         for lines in '*.gz !$TOP/dumps' '$TOP/m/**/* !${TOP}/m/keep' 'b !sub/' '$$BIN build/ ./x//y ~' '[!a]1' \
-            '$TOP/* !$TOP/dumps/** deep' '*1 !m c1 sub/../b'; do
+            '$TOP/* !$TOP/dumps/** deep' '?1 !m c1 sub/../b'; do
             printf ' %s\r\n' '# note' $lines > excludes; rm -rf .config .local old-lifeboat ours theirs
             restic backup $TOP --exclude-file excludes; restic restore latest:$TOP -t theirs
             ends 0 $setup --from-restic old --exclude-file excludes --schedule never --keep-yearly -1
