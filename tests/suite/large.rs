@@ -296,7 +296,12 @@ fn latest_is_what_was_made_last_after_the_loss_of_both_state_and_clock() {
             is_last() { test "$($1 cat latest@slow:$PWD/file)" = -20d; }
             save $1 +0d; save $1 -10d; save $1 -20d; is_last $1
             $1 prune; is_last $1
-            $1 forget --host slow --keep-last 1; is_last $1"#;
+            $1 forget --host slow --keep-last 1; is_last $1
+            # Older records that come back have higher numbers, and are older all the same.
+            for night in 1 2 3; do $1 backup file --host back; done; sleep 1
+            mv repo/snapshots/back records; rm -r repo/parity/snapshots/back state; mkdir state
+            echo one > state/machine; echo new > file; $1 backup file --host back; mv records/* repo/snapshots/back
+            test "$($1 cat latest@back:$PWD/file)" = new"#;
         crate::restoring::in_namespace(&pruned(Shape { nights, chunks: 1, ..SHAPE }), script);
     }
 }

@@ -202,9 +202,12 @@ fn continue_numbering(snapshots: &mut [&mut Snapshot]) {
     for own in made.chunk_by(|(_, one), (_, next)| (&one.id, &one.name) == (&next.id, &next.name)) {
         let mut newest = own[0];
         for &(one, machine) in own {
+            // Numbering on from the store begins at the time of its newest record, in milliseconds. A merely higher
+            // number proves nothing: a machine that finds no records begins at 1, and they may come back.
+            let has_seen_newest = one.sequence / 1000 + 1 >= newest.0.time.seconds.unsigned_abs();
             if one.time >= newest.0.time {
                 newest = (one, machine);
-            } else if one.finished < newest.0.time.min(newest.0.finished) {
+            } else if has_seen_newest && one.finished < newest.0.time.min(newest.0.finished) {
                 let since = earlier.get(&start(newest.1)).copied().unwrap_or(newest.1.since);
                 earlier.insert(start(machine), since);
             }
