@@ -1,13 +1,17 @@
 //! A check that a backup and a collection overtake, at each of its steps.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use crate::base::monitor::{Event, Monitor};
+use crate::base::role::Role;
 use crate::base::time::Clock as _;
+use crate::crypto::prompts::{NoPrompts, Prompts};
 use crate::maintain::check::report::CheckReport;
 use crate::maintain::check::{self, CheckOptions, ReadData};
 use crate::maintain::collect::tests::world::World;
+use crate::repo::keys::slots::{NewSlot, create_unlocked};
 
 /// Runs `others` at the event with this number.
 struct Meanwhile<'a> {
@@ -30,6 +34,16 @@ impl Monitor for Meanwhile<'_> {
 fn overtaken(at: u64, read_data: ReadData, loses_pack: bool) -> Option<CheckReport> {
     let world = World::new();
     let repository = world.plain();
+    // Without a slot there would always be a finding, and so always a second pass.
+    let slot = NewSlot {
+        role: Role::Restorer,
+        label: "owner",
+        host: "host",
+        group: None,
+        created: world.clock.now(),
+    };
+    let prompts: Arc<dyn Prompts> = Arc::new(NoPrompts);
+    create_unlocked(repository.client(), repository.keyring(), &slot, &prompts).unwrap();
     world.back_up(&repository, &[1]).unwrap();
     let needed = world.client().list("packs/").unwrap();
     let old = world.back_up(&repository, &[2, 3]).unwrap();
@@ -61,8 +75,7 @@ fn the_work_of_others_is_no_damage_and_hides_none() {
     for (read_data, loses_pack) in [(ReadData::None, false), (ReadData::All, false), (ReadData::All, true)] {
         let reports: Vec<CheckReport> = (0..).map_while(|at| overtaken(at, read_data, loses_pack)).collect();
         assert!(reports.len() >= 4);
-        // This repository is made without a key slot, which is one finding.
-        let wrong = reports.iter().enumerate().filter(|(_, report)| (report.damage_count > 1) != loses_pack);
+        let wrong = reports.iter().enumerate().filter(|(_, report)| (report.damage_count > 0) != loses_pack);
         let wrong: Vec<(usize, Vec<&str>)> =
             wrong.map(|(at, report)| (at, report.findings.iter().map(|one| one.code).collect())).collect();
         assert!(wrong.is_empty(), "{read_data:?}, {loses_pack}: {wrong:?}");
