@@ -15,7 +15,7 @@
 
 pub mod compare;
 mod exact;
-mod hazards;
+pub mod hazards;
 mod programs;
 mod rights;
 mod schema;

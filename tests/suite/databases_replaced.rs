@@ -42,7 +42,7 @@ const CUT_OFF_IN_PLACE: &str = r#"case "$*" in *--database=*) ;; *)
   end() { kill -9 "$(cut -d ' ' -f 4 "/proc/$PPID/stat")"; sleep 1; exit 1; }
   case $input in
     "SET SESSION"* | *lifeboat_absent*) ;;
-    *"RENAME TABLE"*"TO \`shop\`."*)
+    *"RENAME TABLE"*"shop_lifeboat_"*"TO \`shop\`."*)
       [ -e "$0.one" ] || { : > "$0.one"; printf %s "${input%%RENAME TABLE*}" | "$real" "$@"; end; }
       [ -e "$0.two" ] || { : > "$0.two"; printf '%s\n' "$input" | "$real" "$@"; end; } ;;
   esac

@@ -250,6 +250,7 @@ fn the_zoo_of_mariadb_comes_back() {
     zoo.a_drill_passes();
     zoo.a_view_over_what_is_lost_holds_back_nothing();
     zoo.giving_up_behind_a_transaction_changes_nothing();
+    zoo.a_table_that_could_not_be_dumped_is_not_dropped();
     zoo.the_rights_on_other_databases_stay_as_they_are();
     zoo.a_view_is_not_taken_for_a_table_in_another_case();
 }
@@ -302,6 +303,7 @@ fn mysql_comes_back(variable: &str) {
     zoo.a_drill_passes();
     zoo.a_view_over_what_is_lost_holds_back_nothing();
     zoo.giving_up_behind_a_transaction_changes_nothing();
+    zoo.a_table_that_could_not_be_dumped_is_not_dropped();
     zoo.the_rights_on_other_databases_stay_as_they_are();
     zoo.a_view_is_not_taken_for_a_table_in_another_case();
 }

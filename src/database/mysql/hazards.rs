@@ -38,6 +38,20 @@ fn list(schemas: &[Schema]) -> String {
     schemas.iter().map(|schema| literal(&schema.name)).collect::<Vec<_>>().join(", ")
 }
 
+/// What stands around a table's name in an omission. Stored dumps have no other record of it.
+const OMITTED: (&str, &str) = ("the table ", " is not dumped, because ");
+
+fn omission(table: &str, why: &str) -> String {
+    [OMITTED.0, table, OMITTED.1, why].concat()
+}
+
+/// The tables of `database` that its backup could not dump.
+pub fn omitted_tables<'a>(dump: &'a Attachment, database: &'a str) -> impl Iterator<Item = &'a str> {
+    dump.omissions.iter().filter_map(move |text| {
+        text.strip_prefix(OMITTED.0)?.split_once(OMITTED.1)?.0.strip_prefix(database)?.strip_prefix('.')
+    })
+}
+
 /// Names the tables that `dumped` lacks because something with nearly their name was left out: the dump program
 /// compares names without case, and perhaps without accents. Other missing tables were dropped meanwhile, or are
 /// left out by an option file.
@@ -58,8 +72,9 @@ pub(super) fn name_mistaken(schemas: &[Schema], dumped: &BTreeMap<String, Conten
         };
         for table in schema.tables.iter().filter(is_missing).map(|table| format!("{}.{table}", schema.name)) {
             if let Some(twin) = left_out.iter().find(|name| is_alike(name, &table)) {
-                sink.lack(&format!(
-                    "the table {table} is not dumped, because the dump program takes it for {twin}; rename one of them"
+                sink.lack(&omission(
+                    &table,
+                    &format!("the dump program takes it for {twin}; rename one of them"),
                 ));
             }
         }
@@ -105,8 +120,9 @@ impl Source {
                 [_, code, why] if code != NO_SUCH_TABLE => {
                     let Some((database, table)) = probed.take() else { continue };
                     let Some(schema) = schemas.iter_mut().find(|it| it.name == database) else { continue };
-                    sink.lack(&format!(
-                        "the table {database}.{table} is not dumped, because it cannot be read: {why}"
+                    sink.lack(&omission(
+                        &format!("{database}.{table}"),
+                        &format!("it cannot be read: {why}"),
                     ));
                     schema.unreadable.push(table);
                 }

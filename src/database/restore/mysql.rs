@@ -10,7 +10,10 @@
 //! continue. A load goes on after an error, which is kept with the marker: the comparison reports it, and
 //! `--accept` puts such a load in place.
 
+mod users;
+
 use crate::database::mysql::compare::LOADED;
+use crate::database::mysql::hazards::omitted_tables;
 use crate::database::mysql::{literal, quoted, session};
 use crate::database::restore::{Restore, RestoreError, Stages};
 use crate::repo::snapshot::attachment::AttachedFile;
@@ -31,10 +34,10 @@ shift
 statements=$(printf '%s' "$query" | "$@") || exit 1
 [ -z "$statements" ] || printf 'DELIMITER //\n%s//\n' "$statements" | "$@""#;
 
-/// Takes the locks that a query returns. Only a timeout fails: a damaged table cannot be locked, and must be replaced.
+/// Runs the statements that a query returns, and fails at a timeout or a missing privilege.
 const WAIT: &str = r#"
-locks=$("$@") || exit 1
-! printf '%s\n' "$locks" | "$@" --force 2>&1 | grep -a '^ERROR 1205 ' >&2"#;
+probes=$("$@") || exit 1
+! printf '%s\n' "$probes" | "$@" --force 2>&1 | grep -aE '^ERROR (1044|1142|1205) ' >&2"#;
 
 /// Fails if a query returns the names of any databases.
 const NONE_EXISTS: &str = r#"
@@ -71,22 +74,6 @@ const REPORT: &str = r#"
 [ -z "$errors" ] && exit 0
 printf '%s\n' "$errors" >&2
 exit "$status""#;
-
-/// Creates users and grants their privileges. Ignores errors about missing objects, because the dump may
-/// contain grants on dropped tables and routines, or on databases that are not being restored. Existing
-/// foreign servers are kept.
-const GRANT: &str = r#"
-said=$("$@" --force 2>&1 > /dev/null)
-wrong=$(printf '%s\n' "$said" | grep '^ERROR' | grep -Ev '^ERROR (1049|1146|1305|1476) ')
-[ -z "$wrong" ] && exit 0
-printf '%s\n' "$wrong" >&2
-exit 1"#;
-
-/// Runs the further arguments on the lines of input that contain no line of `$1`.
-const WITHOUT: &str = r#"
-unwanted=$1
-shift
-LC_ALL=C grep -avF -e "$unwanted" | "$@""#;
 
 impl Restore<'_> {
     pub(super) fn mysql(&self) -> Result<Vec<Action>, RestoreError> {
@@ -147,29 +134,6 @@ impl Restore<'_> {
         Ok(actions)
     }
 
-    /// The commands that restore users and grants. A copy under another name gets none of its original's, and the
-    /// rights on a database that is not restored stay as they are.
-    fn mysql_users(&self, file: &AttachedFile, stages: &[Stages]) -> Option<Vec<CommandLine>> {
-        let stdin = self.entry(&file.path);
-        let others =
-            self.files("dump").filter(|dump| stages.iter().all(|stage| stage.source != dump.subject));
-        let others: Vec<String> = others.flat_map(|dump| in_grants(&dump.subject)).collect();
-        match stages.first().map(|stage| self.scope(stage)) {
-            Some(scope) if scope.is_renamed() => None,
-            Some(scope) if !scope.is_whole() => {
-                let command = self.with_client(&self.reporting(), &[], None, stdin);
-                Some(vec![CommandLine { through: Some(Through::Grants(scope)), ..command }])
-            }
-            _ if others.is_empty() => Some(vec![self.with_client(GRANT, &[], None, stdin)]),
-            _ => Some(vec![self.with_client(
-                WITHOUT,
-                &[&others.join("\n"), "sh", "-c", GRANT, "sh"],
-                None,
-                stdin,
-            )]),
-        }
-    }
-
     /// The script for statements that follow the move. Their errors hold nothing back, so there is nothing to
     /// accept unless the user has asked for that.
     fn reporting(&self) -> String {
@@ -185,6 +149,13 @@ impl Restore<'_> {
     fn is_chosen(&self, column: &str) -> String {
         let each: Vec<String> = self.target.tables.iter().map(|table| is(column, table)).collect();
         if each.is_empty() { "TRUE".to_owned() } else { format!("({})", each.join(" OR ")) }
+    }
+
+    /// A condition that `column` names a live table that gives way. One that the backup could not dump stays,
+    /// because it may be the only copy.
+    fn is_replaced(&self, stage: &Stages, column: &str) -> String {
+        let kept = omitted_tables(self.attachment, &stage.source);
+        kept.fold(self.is_chosen(column), |so_far, table| format!("{so_far} AND NOT {}", is(column, table)))
     }
 
     /// The client command, connected to `database` if given.
@@ -319,14 +290,14 @@ impl Restore<'_> {
     }
 
     /// The move drops the live triggers first, and the server goes on with it even if the client is gone. So a
-    /// long transaction is waited for here, where an interrupt changes nothing.
+    /// long transaction is waited for here, where an interrupt changes nothing. Renaming a table to itself takes the
+    /// same lock and privileges as the move, and is then refused.
     fn mysql_wait(&self, stages: &[Stages]) -> Action {
         let live: Vec<String> = stages.iter().map(|stage| is("table_schema", &stage.name)).collect();
+        let table = format!("{}, '.', {}", identifier("table_schema"), identifier("table_name"));
         let query = format!(
-            "SELECT CONCAT('LOCK TABLES ', {}, '.', {}, ' WRITE; UNLOCK TABLES;') FROM information_schema.tables \
+            "SELECT CONCAT('RENAME TABLE ', {table}, ' TO ', {table}, ';') FROM information_schema.tables \
              WHERE ({}) AND {} AND table_type <> 'VIEW'",
-            identifier("table_schema"),
-            identifier("table_name"),
             live.join(" OR "),
             self.is_chosen("table_name")
         );
@@ -353,7 +324,7 @@ impl Restore<'_> {
                 "SET FOREIGN_KEY_CHECKS = 0; DROP DATABASE IF EXISTS {its_old}; SET FOREIGN_KEY_CHECKS = 1; \
                  CREATE DATABASE {its_old}; "
             ));
-            let (there, chosen) = (is("table_schema", name), self.is_chosen("table_name"));
+            let (there, chosen) = (is("table_schema", name), self.is_replaced(stage, "table_name"));
             away = format!("OR {there} AND {chosen}");
         }
         let dropping = |kind: &str, of: &str, condition: String| {
@@ -375,7 +346,11 @@ impl Restore<'_> {
             dropping(
                 "trigger",
                 "trigger",
-                format!("{} AND {}", is("trigger_schema", name), self.is_chosen("event_object_table")),
+                format!(
+                    "{} AND {}",
+                    is("trigger_schema", name),
+                    self.is_replaced(stage, "event_object_table")
+                ),
             ),
         ];
         let query = format!(
@@ -451,14 +426,6 @@ impl Restore<'_> {
             commands,
         )
     }
-}
-
-/// How grants refer to the database `name` or to something in it. They may escape an underscore, which is a wildcard.
-fn in_grants(name: &str) -> Vec<String> {
-    let name = quoted(name).replace('\n', " ");
-    let mut spellings = vec![format!(" {}.", name.replace('_', "\\_")), format!(" {name}.")];
-    spellings.dedup();
-    spellings
 }
 
 /// A condition that `column` is `name`. The catalogue compares without case and accents, and would take

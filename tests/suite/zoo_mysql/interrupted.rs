@@ -13,7 +13,9 @@ impl Zoo {
     pub(super) fn giving_up_behind_a_transaction_changes_nothing(&self) {
         self.ask(
             "CREATE DATABASE busy; USE busy; CREATE TABLE held(n INT); CREATE TABLE t(n INT);
-            CREATE TRIGGER twice BEFORE INSERT ON t FOR EACH ROW SET NEW.n = 2 * NEW.n",
+            CREATE TRIGGER twice BEFORE INSERT ON t FOR EACH ROW SET NEW.n = 2 * NEW.n;
+            CREATE USER lockless@localhost; GRANT ALL ON *.* TO lockless@localhost;
+            REVOKE LOCK TABLES ON *.* FROM lockless@localhost; GRANT ALL ON `busy_%`.* TO lockless@localhost",
         );
         self.back_up("databases = ['busy']\nglobals = false", 0);
         self.ask("INSERT INTO busy.t VALUES (1)");
@@ -24,6 +26,7 @@ impl Zoo {
         BufReader::new(client.stdout.as_mut().unwrap()).read_line(&mut String::new()).unwrap();
 
         let mut restore = self.world.command(&["database", "restore", "latest", "main", "--replace"]);
+        restore.args(["--to", &self.address("lockless")]);
         let restore = restore.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
         let waiting = || self.ask("SHOW PROCESSLIST").contains("metadata lock");
         wait_for("the wait", Duration::from_secs(120), waiting);
@@ -34,6 +37,6 @@ impl Zoo {
         assert_eq!(self.ask("INSERT INTO busy.t VALUES (2); SELECT * FROM busy.t"), "2\n4", "{said}");
         assert!(said.contains("the existing data are unchanged"), "{said}");
         self.restore(&["--replace"], 0);
-        assert_eq!(self.ask("SELECT * FROM busy.t; DROP DATABASE busy"), "");
+        assert_eq!(self.ask("SELECT * FROM busy.t; DROP DATABASE busy; DROP USER lockless@localhost"), "");
     }
 }

@@ -19,6 +19,25 @@ impl Zoo {
         self.ask("DROP DATABASE twins");
     }
 
+    pub(super) fn a_table_that_could_not_be_dumped_is_not_dropped(&self) {
+        self.ask(
+            "CREATE DATABASE gap; USE gap; CREATE TABLE saved(n INT PRIMARY KEY); INSERT INTO saved VALUES (2);
+            CREATE TABLE missed(n INT); ALTER TABLE missed DISCARD TABLESPACE",
+        );
+        self.back_up("databases = ['gap']\nglobals = false", 3);
+        self.ask(
+            "USE gap; DROP TABLE missed; CREATE TABLE missed(n INT, FOREIGN KEY (n) REFERENCES saved(n));
+            CREATE TRIGGER twice BEFORE INSERT ON missed FOR EACH ROW SET NEW.n = 2 * NEW.n;
+            INSERT INTO missed VALUES (1); INSERT INTO saved VALUES (3); CREATE TABLE newer(n INT)",
+        );
+        assert!(self.restore(&["--replace"], 0).contains("gap.missed is not dumped"));
+        assert_eq!(self.ask("SHOW TABLES FROM gap; SELECT * FROM gap.saved"), "missed\nsaved\n2");
+        assert_eq!(
+            self.ask("INSERT INTO gap.missed VALUES (1); SELECT * FROM gap.missed; DROP DATABASE gap"),
+            "2\n2"
+        );
+    }
+
     pub(super) fn the_rights_on_other_databases_stay_as_they_are(&self) {
         self.ask(
             r"CREATE DATABASE wiki; CREATE DATABASE pay_roll; CREATE TABLE pay_roll.t(n INT); CREATE USER ann;

@@ -52,7 +52,7 @@ impl Zoo {
         self.back_up("", 0);
     }
 
-    fn address(&self, user: &str) -> String {
+    pub(super) fn address(&self, user: &str) -> String {
         format!("{user}@{}", text(&self.server.dir.join("s")))
     }
 }

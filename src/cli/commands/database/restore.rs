@@ -283,6 +283,9 @@ fn running_container(name: &str) -> Result<Inside, Failure> {
     })
 }
 
+const RELOADS: &str =
+    "with --replace, that loads the tables again, and discards what was written to them since";
+
 struct Loading<'a> {
     loader: &'a Loader<'a>,
     interrupt: &'a Interrupt,
@@ -348,7 +351,9 @@ impl Loading<'_> {
         let mut failures: Vec<Failure> = failures.into_iter().map(rows).collect();
         if !missing.is_empty() {
             let what = format!("{lacking}; fix the cause, and repeat the command with{missing}");
-            failures.push(Failure::new(ErrorKind::Partial, what));
+            let failure = Failure::new(ErrorKind::Partial, what);
+            let is_in_use = |name: &&str| of(true).contains(name);
+            failures.push(if open.iter().any(is_in_use) { failure.hint(RELOADS) } else { failure });
         }
         Ok(failures)
     }
@@ -434,7 +439,8 @@ fn next(action: &Action, engine: Option<Engine>) -> String {
         return "the existing data are unchanged; the same command continues where this one ended".into();
     }
     if matches!(engine, Some(Engine::Mysql | Engine::Mariadb)) {
-        return "the database may now have the dump's tables, and lack triggers, views or routines; repeat the command to complete it".into();
+        let state = "the database may now have the dump's tables, and lack triggers, views or routines";
+        return format!("{state}; repeat the command to complete it ({RELOADS})");
     }
     match &action.operation {
         Operation::Recover(recovery) if recovery.occupant == Occupant::Overwrite => {
