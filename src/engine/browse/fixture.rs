@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::base::ids::{ChunkId, ChunkKind, ObjectHash};
+use crate::base::ids::{ChunkId, ChunkKind, ObjectHash, PackName};
 use crate::base::monitor::{Interrupt, Silent};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
@@ -43,6 +43,7 @@ pub struct Fixture {
     local: tempfile::TempDir,
     heads: HashMap<String, (u64, ObjectHash)>,
     stored: HashSet<ChunkId>,
+    written: Vec<PackName>,
     pub interrupt: Interrupt,
 }
 
@@ -130,8 +131,8 @@ impl Fixture {
         let client = Client::new(Arc::new(store.clone())).unwrap();
         config.create(&client, keyring.root("tests").unwrap()).unwrap();
         let local = tempfile::tempdir().unwrap();
-        let (heads, stored, interrupt) = Default::default();
-        Self { store, client, keyring, config, local, heads, stored, interrupt }
+        let (heads, stored, written, interrupt) = Default::default();
+        Self { store, client, keyring, config, local, heads, stored, written, interrupt }
     }
 
     /// Opens the repository with an index that is not cached.
@@ -261,7 +262,7 @@ impl Fixture {
         ids
     }
 
-    fn packs(&self, kind: ChunkKind, chunks: Vec<(ChunkId, Vec<u8>)>) -> SegmentRows {
+    fn packs(&mut self, kind: ChunkKind, chunks: Vec<(ChunkId, Vec<u8>)>) -> SegmentRows {
         let mut rows = SegmentRows::default();
         let mut compressor = Compressor::new(3).unwrap();
         for pack_chunks in chunks.chunks(BLOCK_CHUNKS * PACK_BLOCKS) {
@@ -276,6 +277,7 @@ impl Fixture {
             let pack = writer.finish(self.keyring.pack_recipient(kind)).unwrap();
             let sealed_len = pack.body.len() as u64;
             self.client.create(&Key::new(pack_key(&pack.name)).unwrap(), pack.body).unwrap();
+            self.written.push(pack.name);
             rows.add_pack(PackRow { name: pack.name, kind, sealed_len }, &pack.directory);
         }
         rows
@@ -289,9 +291,10 @@ impl Fixture {
         self.client.get(key).unwrap()
     }
 
-    /// The packs of `kind`, sorted by name.
+    /// The packs of `kind`, in the order in which they were written. Their names are random.
     pub fn packs_of(&self, kind: ChunkKind) -> Vec<Key> {
-        let packs = self.open().index().packs();
+        let mut packs = self.open().index().packs().to_vec();
+        packs.sort_by_key(|pack| self.written.iter().position(|name| *name == pack.name));
         packs.iter().filter(|p| p.kind == kind).map(|p| Key::new(pack_key(&p.name)).unwrap()).collect()
     }
 }

@@ -133,7 +133,6 @@ fn every_damage_of_packs_is_found_by_reading_and_named_with_what_it_costs() {
         for harm_kind in ALL_HARM {
             let fixture = repository();
             let packs = fixture.packs_of(kind);
-            // A pack of another size, and one of the same: both are swapped.
             harm(&fixture, &packs[0], &packs[1], harm_kind);
             let report = run(&fixture, ReadData::All);
             let what = format!("{kind:?} {harm_kind:?}:\n{}", findings(&report));
