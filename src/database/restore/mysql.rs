@@ -124,9 +124,9 @@ impl Restore<'_> {
         let title =
             if is_whole { "create users, and grant them their rights" } else { "grant rights on the tables" };
         actions.extend(grant(Task::Users, title, &actions));
-        let before: Vec<String> = ids(&actions);
+        // One at a time, like the trials.
         for stage in &stages {
-            actions.push(Action { after: before.clone(), ..self.mysql_programs(stage) });
+            actions.push(Action { after: ids(&actions), ..self.mysql_programs(stage) });
         }
         if is_whole && self.files("programs").next().is_some() {
             actions.extend(grant(Task::Rights, "grant rights on routines", &actions));

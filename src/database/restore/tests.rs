@@ -120,3 +120,15 @@ fn what_is_not_whole_or_not_known_is_refused() {
         assert!(error.contains(complaint), "{error}");
     }
 }
+
+#[test]
+fn the_views_of_two_databases_are_never_replaced_at_once() {
+    let files = ["blog", "shop"].map(|name| [("tables.sql", "dump", name), ("views.sql", "programs", name)]);
+    let target = Target { replace: true, ..Target::default() };
+    let made = actions(&attachment("mariadb", &files.concat(), &[]), None, &target).unwrap();
+    for task in [Task::Trial, Task::Programs] {
+        let [first, second] = ["blog", "shop"].map(|name| task(name.into()).id("main"));
+        let second = made.iter().find(|action| action.id == second).unwrap();
+        assert!(second.after.contains(&first), "{:?}", second.after);
+    }
+}
