@@ -12,6 +12,7 @@ pub mod rescue;
 pub mod runbook;
 pub mod schedule;
 pub mod schema;
+pub mod settings;
 pub mod system;
 pub mod web;
 

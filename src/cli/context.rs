@@ -12,20 +12,19 @@ use crate::base::budget::Budget;
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::{Interrupt, Listener};
 use crate::base::time::Timestamp;
-use crate::cli::environment::{Base, Environment};
 use crate::cli::exit::Failure;
-use crate::cli::global::GlobalArgs;
 use crate::cli::output::{Output, WarningFilter};
 use crate::cli::secrets::{OtherKeys, PassphraseSource};
-use crate::cli::settings;
-use crate::cli::settings::hours;
-use crate::cli::settings::model::{JobSettings, Settings};
-use crate::cli::settings::repository::RepositorySettings;
 use crate::maintain::lock::windows::Windows;
 use crate::repo::open::LocalPaths;
 use crate::repo::open::stores::Stores;
 use crate::repo::snapshot::choose::Skipped;
 use crate::schema::mistake::nearest;
+use crate::settings::environment::{Base, Environment};
+use crate::settings::global::GlobalArgs;
+use crate::settings::model::{JobSettings, Settings};
+use crate::settings::repository::RepositorySettings;
+use crate::settings::{self, hours};
 use crate::store::counters::Counters;
 use crate::store::place;
 use crate::store::replicas::spec::{PRIMARY, ReadPolicy, ReplicaSpec, Role, SetOptions};
@@ -495,9 +494,9 @@ mod tests {
 
     use super::Context;
     use crate::base::error_kind::ErrorKind;
-    use crate::cli::environment::Environment;
-    use crate::cli::global::GlobalArgs;
     use crate::cli::secrets::PassphraseSource;
+    use crate::settings::environment::Environment;
+    use crate::settings::global::GlobalArgs;
 
     const FILE: &str = "[defaults]\nrepository = 'b'\ncache_dir = '/file/cache'\n\
         [repository.a]\nurl = '/a'\npassphrase_file = '/file/pass'\nidentity_file = '/file/id'\n\

@@ -5,13 +5,13 @@ use crate::base::secret::SecretText;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::secrets::{self, PassphraseSource};
-use crate::cli::settings::database::DatabaseSettings;
-use crate::cli::settings::model::JobSettings;
 use crate::database::client::Source;
 use crate::database::spec::{DatabaseSpec, Server};
 use crate::job::dumps::Dump;
 use crate::repo::snapshot::attachment::{Necessity, is_name};
 use crate::repo::snapshot::engine::Engine;
+use crate::settings::database::DatabaseSettings;
+use crate::settings::model::JobSettings;
 use crate::sys::meta::owners::account;
 use crate::system::container::inside::{Found, Inside};
 

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
-use crate::cli::settings::fleet::FleetSettings;
-use crate::cli::settings::model::{JobSettings, Settings};
 use crate::health::objectives::Objectives;
 use crate::health::roster::Policy;
+use crate::settings::fleet::FleetSettings;
+use crate::settings::model::{JobSettings, Settings};
 use crate::store::place;
 
 impl Settings {

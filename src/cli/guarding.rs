@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
 use crate::cli::secrets::PassphraseSource;
-use crate::cli::settings;
 use crate::plan::safeguards::Safeguards;
 use crate::restore::guard::Protected;
+use crate::settings;
 use crate::store::directory_of;
 use crate::sys::file::absolute;
 

@@ -10,11 +10,11 @@ use clap_mangen::Man;
 use clap_mangen::roff::{Roff, bold, italic, roman};
 
 use crate::base::error_kind::ErrorKind;
-use crate::cli::environment::VARIABLES;
-use crate::cli::global::GLOBAL_HEADING;
 use crate::cli::guides::{GUIDES, roff};
 use crate::cli::manual_files;
-use crate::cli::settings::SYSTEM_FILE;
+use crate::settings::SYSTEM_FILE;
+use crate::settings::environment::VARIABLES;
+use crate::settings::global::GLOBAL_HEADING;
 
 #[derive(Clone, Debug)]
 pub struct Page {

@@ -3,10 +3,10 @@
 use clap_mangen::roff::{Roff, bold, roman};
 
 use crate::cli::guides;
-use crate::cli::settings::model::Settings;
 use crate::plan::file::schema::FILE as PLAN_FILE;
 use crate::runbook::schema::FILE as RUNBOOK;
 use crate::schema::{Field, Kind};
+use crate::settings::model::Settings;
 
 /// Each page's name, Markdown text and schema.
 const PAGES: [(&str, &str, &[Field]); 3] = [
@@ -107,7 +107,7 @@ mod tests {
             let (_, example) = markdown.split_once("```toml\n").unwrap();
             example.strip_suffix("```\n").unwrap()
         });
-        let settings = crate::cli::settings::check::check(configuration);
+        let settings = crate::settings::check::check(configuration);
         assert_eq!(settings.unwrap_or_else(|mistakes| panic!("{mistakes:#?}")).job.len(), 2);
         let plan = crate::plan::file::check::check(plan);
         plan.unwrap_or_else(|mistakes| panic!("{mistakes:#?}"));

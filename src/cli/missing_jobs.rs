@@ -6,13 +6,13 @@ use crate::cli::choosing::own_host;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::published::CONFIGURATION;
-use crate::cli::settings::check::check;
 use crate::repo::layout::host_for_key;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::SnapshotList;
 use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Verdict};
 use crate::runbook::library;
+use crate::settings::check::check;
 use crate::text::escape;
 
 const NO_BACKUP: &str = "there is no backup of it";

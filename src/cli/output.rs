@@ -10,10 +10,10 @@ use serde::Serialize;
 
 use crate::base::monitor::{Event, Local, Monitor};
 use crate::base::password;
-use crate::cli::environment::Environment;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::global::{ColorWhen, GlobalArgs};
 use crate::cli::progress::{Progress, ProgressOptions, width};
+use crate::settings::environment::Environment;
+use crate::settings::global::{ColorWhen, GlobalArgs};
 use crate::sys::status_line::{Stdout, say};
 use crate::sys::terminal;
 use crate::text::escape;

@@ -13,10 +13,10 @@ use crate::base::time::Clock as _;
 use crate::cli::choosing::own_host;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::cli::settings::check::check;
 use crate::repo::keys::certificate::ANY_HOST;
 use crate::repo::open::Repository;
 use crate::runbook::{library, lint};
+use crate::settings::check::check;
 use crate::sys::clock::SystemClock;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded};
 

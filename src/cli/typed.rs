@@ -12,10 +12,11 @@ use clap::builder::{OsStringValueParser, PathBufValueParser, StringValueParser, 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command};
 
-use crate::cli::environment::Environment;
-use crate::cli::values::{DiffSide, SnapshotPath, parse_diff_side, parse_secret, parse_snapshot_path};
+use crate::cli::values::{DiffSide, parse_diff_side, parse_secret, parse_snapshot_path};
 use crate::filter::at_home;
 use crate::schema::doubts;
+use crate::settings::environment::Environment;
+use crate::settings::values::SnapshotPath;
 use crate::sys::home::Home;
 
 /// Makes every argument that holds a path understand `~` and `$HOME`.

@@ -1,21 +1,13 @@
-//! Parsers for typed values: sizes, durations, times, subsets, snapshots and paths.
-//!
-//! The command line and `lifeboat.toml` share them, so that `100M` means the same in both. Each error says
-//! what was expected, because that message is all that the user sees.
+//! Parsers for the values that only the command line has: words, subsets, paths in snapshots, secrets and owners.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::PathBuf;
-use std::time::Duration;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 
-use crate::base::limits::HOST_NAME_MAX_BYTES;
-use crate::base::time::{Clock as _, Timestamp};
-use crate::base::{duration, moment, size};
 use crate::repo::snapshot::choose::name::SnapshotName;
-use crate::sys::clock::SystemClock;
-use crate::text::zone::Zone;
+use crate::settings::values::{SnapshotPath, parse_percent};
 
 /// The values that an option accepts, as (word, value, help text).
 pub type Words<T> = [(&'static str, T, &'static str)];
@@ -29,70 +21,6 @@ pub fn one_of<T: Copy + Send + Sync + 'static>(words: &'static Words<T>) -> impl
         let found = words.iter().find(|(word, ..)| *word == given);
         found.map(|(_, value, _)| *value).ok_or("unknown word")
     })
-}
-
-/// Bytes: a number with an optional binary unit (`512`, `100M`, `1.5GiB`).
-pub fn parse_size(text: &str) -> Result<u64, String> {
-    size::parse(text)
-}
-
-/// A duration: numbers with units, largest first (`90s`, `1h30m`, `7d`).
-pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    duration::parse(text)
-}
-
-/// Parses a time. A day or a minute stands for its first instant.
-pub fn parse_time(text: &str) -> Result<Timestamp, String> {
-    moment::parse_loosely(text, SystemClock.now()).map(|moment| moment.first)
-}
-
-/// The same for a time to recover to, which must not be ambiguous.
-pub fn parse_only_time(text: &str) -> Result<Timestamp, String> {
-    moment::parse(text, SystemClock.now()).map(|moment| moment.first)
-}
-
-/// The end of the day or minute that `text` names.
-pub fn parse_end(text: &str) -> Result<Timestamp, String> {
-    moment::parse_loosely(text, SystemClock.now()).map(|moment| moment.last)
-}
-
-/// A host's name, limited to characters that are valid in object keys.
-pub fn parse_host(text: &str) -> Result<String, String> {
-    let fits = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-    if text.is_empty() || text.len() > HOST_NAME_MAX_BYTES || text.starts_with('.') || !text.chars().all(fits)
-    {
-        return Err(
-            "a host's name has letters, digits, `.`, `_` and `-`, and does not begin with a dot".into()
-        );
-    }
-    Ok(text.to_owned())
-}
-
-/// A tag: a word without commas, which separate tags in lists.
-pub fn parse_tag(text: &str) -> Result<String, String> {
-    if text.is_empty()
-        || text.len() > 255
-        || text.chars().any(|c| c.is_control() || c.is_whitespace() || c == ',')
-    {
-        return Err("a tag is one word, without spaces and commas".into());
-    }
-    Ok(text.to_owned())
-}
-
-/// A share such as `25%`.
-pub fn parse_percent(text: &str) -> Result<f64, String> {
-    const EXPECTED: &str = "a share is a percentage such as 25%";
-    let percent: f64 = text.strip_suffix('%').and_then(|text| text.trim().parse().ok()).ok_or(EXPECTED)?;
-    if percent > 0.0 && percent <= 100.0 {
-        Ok(percent)
-    } else {
-        Err("a percentage is more than 0 and at most 100".into())
-    }
-}
-
-pub fn parse_time_zone(text: &str) -> Result<String, String> {
-    let unknown = || format!("no time zone is called {text}; they are named like Europe/Berlin");
-    Zone::parse(text).map(|_| text.to_owned()).ok_or_else(unknown)
 }
 
 /// The packs that `check --read-data-subset` reads.
@@ -118,19 +46,6 @@ pub fn parse_subset(text: &str) -> Result<Subset, String> {
     } else {
         Err("in n/m, n must be between 1 and m".into())
     }
-}
-
-/// The name of a snapshot; see `repo::snapshot::choose`.
-pub fn parse_snapshot(text: &str) -> Result<SnapshotName, String> {
-    text.parse()
-}
-
-/// A snapshot, and optionally a path in it: `SNAP[:PATH]`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SnapshotPath {
-    pub snapshot: SnapshotName,
-    /// The path in the snapshot, not necessarily UTF-8; `None` for the whole snapshot.
-    pub path: Option<PathBuf>,
 }
 
 /// `SNAP[:PATH]`. Times contain colons too, so the path starts after the longest valid name of a snapshot.
@@ -201,30 +116,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_add_up_and_units_only_shrink() {
-        for (text, seconds) in [("90s", 90), ("1h30m", 5400), ("7d", 604_800), ("1w1d", 691_200), ("0s", 0)] {
-            assert_eq!(parse_duration(text), Ok(Duration::from_secs(seconds)), "{text}");
-        }
-        for text in ["", "90", "s", "1m1h", "1s1s", "-1s", "1.5h", "99999999999999999999s", "1 h", "5é"] {
-            assert!(parse_duration(text).is_err(), "{text}");
-        }
-    }
-
-    #[test]
-    fn times_are_read_with_a_zone_or_as_local() {
-        assert_eq!(parse_time("1970-01-01T00:00:01Z"), Ok(Timestamp { seconds: 1, nanos: 0 }));
-        assert_eq!(
-            parse_time("1970-01-01T01:00:00.5+01:00"),
-            Ok(Timestamp { seconds: 0, nanos: 500_000_000 })
-        );
-        assert_eq!(parse_time("2026-01-31 00:00"), parse_time("2026-01-31"));
-        assert_eq!(parse_end("2026-01-31"), parse_end("2026-01-31 23:59"));
-        for text in ["", "2026-02-30", "2026-01-31 25:00", "31.01.2026"] {
-            assert!(parse_time(text).is_err(), "{text}");
-        }
-    }
-
-    #[test]
     fn subsets_stay_within_the_whole() {
         assert_eq!(parse_subset("3/10"), Ok(Subset::Part { part: 3, parts: 10 }));
         assert_eq!(parse_subset("2.5%"), Ok(Subset::Percent(2.5)));
@@ -258,17 +149,6 @@ mod tests {
         assert_eq!(parse_diff_side("live:".into()), Ok(DiffSide::Live(None)));
         assert_eq!(parse_diff_side("live:/etc".into()), Ok(DiffSide::Live(Some("/etc".into()))));
         assert!(matches!(parse_diff_side("latest:/etc".into()), Ok(DiffSide::Snapshot(_))));
-    }
-
-    #[test]
-    fn names_that_object_keys_cannot_hold_are_refused() {
-        assert!(parse_host("web-1.example.org").is_ok());
-        for host in ["", ".", "..", ".hidden", "a/b", "a b", "é", &"x".repeat(256)] {
-            assert!(parse_host(host).is_err(), "{host}");
-        }
-        for tag in ["", "a b", "a,b", "a\n"] {
-            assert!(parse_tag(tag).is_err(), "{tag}");
-        }
     }
 
     #[test]

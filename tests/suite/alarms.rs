@@ -10,13 +10,14 @@ use std::time::Duration;
 
 use lifeboat::base::secret::SecretText;
 use lifeboat::base::time::{Clock, Timestamp};
-use lifeboat::cli::settings::{check::check, notify::directory};
 use lifeboat::notify::channel::Secrets;
 use lifeboat::notify::channel::url::channel_type;
 use lifeboat::notify::entry::{Acknowledgement, State};
 use lifeboat::notify::event::{Action, Event, EventId, Outcome};
 use lifeboat::notify::model::{Directory, SecretSource};
 use lifeboat::notify::notifier::{Notifier, Raised};
+use lifeboat::settings::check::check;
+use lifeboat::settings::notify::directory;
 
 use self::http::{Receiver, Reply};
 use crate::notify::Hook;

@@ -10,11 +10,11 @@ use std::io::Write as _;
 use clap::CommandFactory as _;
 use lifeboat::base::error_kind::ErrorKind;
 use lifeboat::cli::args::Cli;
-use lifeboat::cli::environment::VARIABLES;
-use lifeboat::cli::former::{FORMER, Place};
 use lifeboat::cli::manual;
-use lifeboat::cli::settings::model::Settings;
 use lifeboat::schema::{Field, Kind};
+use lifeboat::settings::environment::VARIABLES;
+use lifeboat::settings::former::{FORMER, Place};
+use lifeboat::settings::model::Settings;
 use lifeboat::store::s3::options::{OPTIONS, S3Options};
 
 use crate::generated::documents;

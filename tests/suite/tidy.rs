@@ -26,7 +26,7 @@ const FLOORS: &[&[&str]] = &[
     &["database"],
     &["runbook", "plan", "remake"],
     &["health", "rescue"],
-    &["drill", "job", "portal"],
+    &["drill", "job", "portal", "settings"],
     &["cli"],
 ];
 
@@ -319,9 +319,14 @@ fn the_library_does_none_of_what_only_the_command_line_may_do() {
     for source in sources("src") {
         let module = source.floor_module().unwrap_or_default().to_owned();
         let faces = matches!(module.as_str(), "cli" | "main");
+        let may_read = module == "cli" || source.name == "src/settings/environment.rs";
         let rules: &[(&[&str], bool, &str)] = &[
             (&["println!", "eprintln!", "print!(", "eprint!(", "dbg!"], faces, "the library never prints"),
-            (&["std::env::", "env::var", "env::vars"], module == "cli", "only cli reads the environment"),
+            (
+                &["env::var", "env::args", "env::current_", "env::temp_dir", "std::env;", "std::env::{"],
+                may_read,
+                "ask `settings::environment`",
+            ),
             (&["process::exit", "process::abort"], module == "cli", "the library never ends the process"),
             (&["unsafe "], module == "sys", "unsafe stands in sys alone"),
             (&["todo!", "unimplemented!"], false, "nothing is left for later"),

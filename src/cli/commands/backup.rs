@@ -19,14 +19,14 @@ use crate::cli::commands::backup::task::chosen;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Deadline, Failure, Outcome};
 use crate::cli::notifying::{self, Activity};
-use crate::cli::settings::model::Job;
-use crate::cli::values::{parse_host, parse_tag, parse_time};
 use crate::cli::{fleet, stating};
 use crate::health::record::Records;
 use crate::job::hooks;
 use crate::job::run::{Reserved, back_up, complete, resolve};
 use crate::notify::alarm::advice;
 use crate::notify::event::{Outcome as EventOutcome, Severity};
+use crate::settings::model::Job;
+use crate::settings::values::{parse_host, parse_tag, parse_time};
 use crate::sys::clock::SystemClock;
 use crate::text::escape;
 

@@ -10,7 +10,8 @@ use crate::cli::browsing::Opened;
 use crate::cli::choosing::FilterArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::values::{SnapshotPath, parse_snapshot_path};
+use crate::cli::values::parse_snapshot_path;
+use crate::settings::values::SnapshotPath;
 use crate::sys::status_line::Stdout;
 
 /// Print files from a snapshot

@@ -6,11 +6,11 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::opening;
 use crate::cli::published::{Row, SiteFiles};
-use crate::cli::settings::model::Settings;
-use crate::cli::settings::{self, SettingsError, doubts};
-use crate::cli::{former, opening};
 use crate::schema::mistake::{self, Mistake};
+use crate::settings::model::Settings;
+use crate::settings::{self, SettingsError, doubts, former};
 use crate::text::{escape, format};
 
 /// Commands for the configuration.

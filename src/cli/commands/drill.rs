@@ -14,7 +14,8 @@ use clap::ValueEnum;
 use crate::cli::context::Context;
 use crate::cli::exit::CommandResult;
 use crate::cli::guarding::TrustedArg;
-use crate::cli::values::{parse_duration, parse_percent, parse_secret, parse_size};
+use crate::cli::values::parse_secret;
+use crate::settings::values::{parse_duration, parse_percent, parse_size};
 
 /// Rehearse recoveries, and prove that they work
 ///

@@ -15,9 +15,9 @@ use crate::cli::browsing::{Opened, write_row};
 use crate::cli::choosing::{FilterArgs, path_of};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::values::{parse_size, parse_snapshot, parse_time};
 use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::repo::tree::EntryKind;
+use crate::settings::values::{parse_size, parse_snapshot, parse_time};
 use crate::sys::status_line::Stdout;
 use crate::text::{escape, format};
 

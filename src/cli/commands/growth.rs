@@ -12,10 +12,10 @@ use crate::cli::browsing::Opened;
 use crate::cli::choosing::{FilterArgs, path_of};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::values::{parse_end, parse_snapshot, parse_time};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::repo::tree::lookup::show;
+use crate::settings::values::{parse_end, parse_snapshot, parse_time};
 use crate::text::format;
 use crate::text::table::Table;
 

@@ -4,9 +4,9 @@ use clap::Args as _;
 
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure};
-use crate::cli::global::GlobalArgs;
 use crate::cli::other_tools;
 use crate::schema::mistake::nearest;
+use crate::settings::global::GlobalArgs;
 use crate::text::style::Style;
 
 /// Show the help of a command, or the options that every command has

@@ -12,9 +12,9 @@ use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::context::Context;
 use crate::cli::exit::CommandResult;
 use crate::cli::exit::Failure;
-use crate::cli::values::{parse_duration, parse_end, parse_host, parse_size};
 use crate::repo::hosts::notes::Deed;
 use crate::repo::hosts::notes::Mark;
+use crate::settings::values::{parse_duration, parse_end, parse_host, parse_size};
 use crate::sys::clock::SystemClock;
 
 /// Commands for the hosts of a repository; see lifeboat-fleet(7).

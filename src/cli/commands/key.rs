@@ -12,9 +12,10 @@ use crate::base::secret::SecretText;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure};
 use crate::cli::secrets::{PassphraseSource, ask_new};
-use crate::cli::values::{Words, one_of, parse_host};
+use crate::cli::values::{Words, one_of};
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use crate::repo::keys::slots::name::is_label;
+use crate::settings::values::parse_host;
 use crate::sys::file::read_text;
 
 const RECIPIENTS_MAX_BYTES: u64 = 1 << 20;

@@ -15,8 +15,8 @@ use crate::cli::commands::key::NewPassphraseArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::CommandResult;
 use crate::cli::kits::Sharing;
-use crate::cli::values::parse_host;
 use crate::crypto::shares::SHARES_MAX;
+use crate::settings::values::parse_host;
 
 /// Commands for recovery kits.
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -11,7 +11,8 @@ use crate::cli::browsing::{Opened, write_row};
 use crate::cli::choosing::FilterArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::values::{SnapshotPath, parse_snapshot_path};
+use crate::cli::values::parse_snapshot_path;
+use crate::settings::values::SnapshotPath;
 use crate::sys::status_line::Stdout;
 
 /// List the contents of a snapshot

@@ -11,13 +11,13 @@ use crate::cli::commands::status;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying;
-use crate::cli::values::{parse_duration, parse_host};
 use crate::health::monitor::nagios::{Limits, State, check, line};
 use crate::health::monitor::{dashboard, prometheus, rules, serve, zabbix};
 use crate::health::overview;
 use crate::health::picture::is_named;
 use crate::health::record::Records;
 use crate::notify::channel::percent;
+use crate::settings::values::{parse_duration, parse_host};
 use crate::sys::file::atomic_write_with;
 use crate::sys::http::{HttpClient, HttpOptions, HttpRequest};
 

@@ -15,12 +15,12 @@ use crate::base::saved;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Notifications};
-use crate::cli::values::parse_duration;
 use crate::notify::entry::{Acknowledgement, Entry, State};
 use crate::notify::error::NotifyError;
 use crate::notify::event::{Event, Outcome as EventOutcome, Severity};
 use crate::notify::model::Rule;
 use crate::notify::notifier::{Notifier, Raised};
+use crate::settings::values::parse_duration;
 use crate::text::{escape, format};
 
 const OUTBOX_EXAMPLES: &str = examples! {

@@ -15,10 +15,11 @@ use crate::cli::choosing::FilterArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::CommandResult;
 use crate::cli::guarding::TrustedArg;
-use crate::cli::values::{Words, one_of, parse_secret, parse_snapshot};
+use crate::cli::values::{Words, one_of, parse_secret};
 use crate::cli::warm_up::ColdArgs;
 use crate::plan::file::model::TargetKind;
 use crate::repo::snapshot::choose::name::SnapshotName;
+use crate::settings::values::parse_snapshot;
 
 /// Commands for plans.
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -9,11 +9,11 @@ use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::choosing::{FilterArgs, select};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure};
-use crate::cli::values::{parse_end, parse_snapshot};
 use crate::cli::{opening, replicas};
 use crate::repo::census::protections;
 use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::repo::validity::forget::{DecisionKind, Decisions, decide};
+use crate::settings::values::{parse_end, parse_snapshot};
 use crate::sys::clock::SystemClock;
 use crate::text::format;
 

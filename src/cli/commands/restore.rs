@@ -21,7 +21,7 @@ use crate::cli::choosing::FilterArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Activity};
-use crate::cli::values::{OwnerMap, SnapshotPath, Words, one_of, parse_owner_map, parse_snapshot_path};
+use crate::cli::values::{OwnerMap, Words, one_of, parse_owner_map, parse_snapshot_path};
 use crate::cli::warm_up::ColdArgs;
 use crate::cli::{choosing, guarding, opening, replicas, warm_up};
 use crate::repo::open::prefetch::Purpose;
@@ -35,6 +35,7 @@ use crate::restore::options::{Overwrite, OwnerMode, OwnerPolicy, RestoreOptions,
 use crate::restore::plan::owners::{Resolver, has_accounts};
 use crate::restore::plan::plan;
 use crate::restore::repository::{RepositorySource, origin_of};
+use crate::settings::values::SnapshotPath;
 use crate::sys::block::is_block_device;
 use crate::sys::process;
 use crate::system::container::record;

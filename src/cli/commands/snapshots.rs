@@ -8,7 +8,6 @@ use crate::cli::choosing::{self, FilterArgs};
 use crate::cli::commands::drill::show::due_now;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
-use crate::cli::values::parse_snapshot;
 use crate::cli::{opening, replicas};
 use crate::drill::due::last;
 use crate::drill::record::Drill;
@@ -18,6 +17,7 @@ use crate::repo::snapshot::choose::{host_of, series};
 use crate::repo::snapshot::{Snapshot, Suspicion};
 use crate::rescue::record::{Rehearsal, Verdict};
 use crate::rescue::whole::{fingerprint, name_of};
+use crate::settings::values::parse_snapshot;
 use crate::text::table::{Shrink, Table};
 use crate::text::{escape, format};
 

@@ -6,8 +6,8 @@ use crate::cli::browsing::Opened;
 use crate::cli::choosing::{FilterArgs, path_of};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::values::parse_snapshot;
 use crate::repo::snapshot::choose::name::SnapshotName;
+use crate::settings::values::parse_snapshot;
 use crate::text::format;
 use crate::text::table::Table;
 

@@ -8,7 +8,8 @@ use crate::base::role::Role;
 use crate::cli::commands::key::ROLES;
 use crate::cli::context::Context;
 use crate::cli::exit::CommandResult;
-use crate::cli::values::{one_of, parse_host};
+use crate::cli::values::one_of;
+use crate::settings::values::parse_host;
 
 /// Commands for stores.
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::environment;
 use crate::health::goals::key;
 use crate::health::record::{Figures, Record, Records};
 use crate::notify::channel::traces;
 use crate::notify::event::{Event, Outcome, Severity};
+use crate::settings::environment;
 use crate::sys::clock::SystemClock;
 use crate::sys::process;
 

@@ -8,7 +8,6 @@ use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::databases;
 use crate::cli::exit::Failure;
 use crate::cli::progress::Progress;
-use crate::cli::settings::model::Job;
 use crate::cli::stating::Reached;
 use crate::cli::{disks, locks, opening, replicas};
 use crate::health::record::{Figures, Record, Records};
@@ -17,6 +16,7 @@ use crate::job::caller::Caller;
 use crate::job::dumps::Dump;
 use crate::job::spec::{Destination, Work};
 use crate::repo::open::prefetch::Purpose;
+use crate::settings::model::Job;
 
 /// Maximum number of warnings quoted in the alarm for an incomplete backup.
 const WARNINGS_QUOTED: usize = 10;

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use crate::cli::values::parse_size;
+use crate::settings::values::parse_size;
 
 /// Options that leave files out.
 #[derive(Clone, Debug, Default, clap::Args)]

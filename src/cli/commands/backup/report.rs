@@ -12,7 +12,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::opening;
 use crate::cli::replicas::WithReplicas;
-use crate::cli::settings::model::Job;
+use crate::settings::model::Job;
 use crate::store::replicas::status::SetState;
 use crate::sys::clock::SystemClock;
 use crate::sys::status_line::Stdout;

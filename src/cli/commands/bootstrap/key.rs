@@ -5,9 +5,9 @@ use std::path::Path;
 
 use toml::de::DeTable;
 
-use crate::cli::environment::Environment;
-use crate::cli::settings;
-use crate::cli::settings::model::Settings;
+use crate::settings;
+use crate::settings::environment::Environment;
+use crate::settings::model::Settings;
 use crate::store::directory_of;
 use crate::sys::file::absolute;
 

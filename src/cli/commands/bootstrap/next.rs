@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::cli::settings::HOOK_FILE;
-use crate::cli::settings::model::Settings;
-use crate::cli::settings::needs::{Purpose, describe, needs};
 use crate::notify::model::SecretSource;
 use crate::repo::layout::host_for_key;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::SnapshotList;
 use crate::rescue::disks::has_machine;
+use crate::settings::HOOK_FILE;
+use crate::settings::model::Settings;
+use crate::settings::needs::{Purpose, describe, needs};
 use crate::text::escape::shell;
 
 /// Suggested restore directory, so that files the new machine needs to run are not overwritten.

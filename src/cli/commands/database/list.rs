@@ -6,11 +6,11 @@ use crate::cli::choosing::FilterArgs;
 use crate::cli::commands::database::databases_of;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
-use crate::cli::values::parse_snapshot;
 use crate::database::cluster::CONFIGURATION;
 use crate::database::manifest;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::choose::name::SnapshotName;
+use crate::settings::values::parse_snapshot;
 use crate::text::format;
 use crate::text::table::Table;
 

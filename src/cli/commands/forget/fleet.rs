@@ -6,14 +6,14 @@ use std::time::Duration;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::health;
-use crate::cli::settings::model::JobSettings;
-use crate::cli::settings::retention::RetentionSettings;
 use crate::health::knowledge::Knowledge;
 use crate::health::picture::title;
 use crate::health::roster::{Entry, State, covering};
 use crate::health::seen::NO_JOB;
 use crate::maintain::retention::groups::Group;
 use crate::repo::open::Repository;
+use crate::settings::model::JobSettings;
+use crate::settings::retention::RetentionSettings;
 
 /// The jobs of other hosts in one repository.
 pub struct Others {

@@ -11,10 +11,9 @@ use crate::cli::commands::forget::plan::GroupPlan;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::notifying::{self, Activity};
-use crate::cli::settings::model::Job;
-use crate::cli::settings::model::JobSettings;
 use crate::maintain::retention::groups::Group;
 use crate::notify::event::Outcome;
+use crate::settings::model::{Job, JobSettings};
 use crate::sys::clock::SystemClock;
 use crate::text::escape;
 

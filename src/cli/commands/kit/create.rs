@@ -23,10 +23,10 @@ use crate::cli::kits::{
 };
 use crate::cli::opening::{self, prompts};
 use crate::cli::published::{RUNBOOKS, SiteFiles};
-use crate::cli::settings;
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use crate::repo::keys::slots::list_slots;
 use crate::repo::open::Repository;
+use crate::settings;
 use crate::store::directory_of;
 use crate::store::s3::S3Store;
 use crate::store::s3::options::S3Options;

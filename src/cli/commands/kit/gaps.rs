@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::cli::kits::Manifest;
 use crate::cli::published::RUNBOOKS;
-use crate::cli::settings::model::Settings;
-use crate::cli::settings::needs::{Purpose, describe, needs};
 use crate::repo::layout::host_for_key;
+use crate::settings::model::Settings;
+use crate::settings::needs::{Purpose, describe, needs};
 use crate::text::escape;
 
 /// A host and a job of which the repository has a snapshot.

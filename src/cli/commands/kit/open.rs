@@ -9,11 +9,11 @@ use crate::base::secret::SecretText;
 use crate::cli::commands::bootstrap;
 use crate::cli::commands::kit::{OpenArgs, key, ways};
 use crate::cli::context::Context;
-use crate::cli::environment;
 use crate::cli::exit::{CommandResult, Failure};
-use crate::cli::global::GlobalArgs;
 use crate::cli::kits::{CREDENTIALS, FILE_MAX_BYTES, FOLDER, MANIFEST, Manifest, PASSPHRASE, SITE};
 use crate::crypto::identities::IdentitySet;
+use crate::settings::environment;
+use crate::settings::global::GlobalArgs;
 use crate::sys::file::{atomic_write, create_private, create_private_dir, read_bounded, remove_if_present};
 use crate::text::escape;
 

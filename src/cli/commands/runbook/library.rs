@@ -7,9 +7,7 @@ use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
 use crate::cli::context::Context;
-use crate::cli::environment::Base;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::settings;
 use crate::cli::values::{Words, one_of};
 use crate::runbook::error::RunbookError;
 use crate::runbook::model::Runbook;
@@ -18,6 +16,8 @@ use crate::runbook::show::{Format, on_paper, show as render};
 use crate::runbook::templates::{STARTERS, starter};
 use crate::runbook::{library, lint, read};
 use crate::schema::mistake::{Mistake, in_order};
+use crate::settings;
+use crate::settings::environment::Base;
 use crate::sys::file::{create_private_dir, read_bounded};
 use crate::text::table::Table;
 use crate::text::{escape, format};

@@ -27,7 +27,7 @@ pub struct LinkArgs {
     pub whose: String,
     /// How long they are valid
     #[arg(long, value_name = "DURATION", default_value = "8h",
-          value_parser = crate::cli::values::parse_duration)]
+          value_parser = crate::settings::values::parse_duration)]
     pub within: std::time::Duration,
     /// The URL of the server (default: that of the running server)
     #[arg(long, value_name = "BASE_URL", value_parser = parse_base_url)]

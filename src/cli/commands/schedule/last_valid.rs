@@ -3,7 +3,7 @@
 //! The copy is used only for notifications. No task runs from it, because its policy may be out of date.
 
 use crate::cli::context::Context;
-use crate::cli::settings;
+use crate::settings;
 use crate::sys::file::{atomic_write, create_private_dir};
 
 const FILE: &str = "last-valid.toml";

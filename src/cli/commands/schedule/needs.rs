@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 use crate::base::error_kind::ErrorKind;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::cli::{environment, kits};
+use crate::cli::kits;
 use crate::schedule::files::Task;
+use crate::settings::environment;
 
 /// Fails if the keys that the configuration names for a task are not on this machine.
 pub fn expect_keys(tasks: &[&Task], context: &Context) -> Result<(), Failure> {

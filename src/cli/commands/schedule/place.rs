@@ -8,12 +8,13 @@ use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::schedule::crontab::Crontab;
 use crate::cli::commands::schedule::{PlaceArgs, installed, settled};
 use crate::cli::context::Context;
+use crate::cli::disks;
 use crate::cli::exit::Failure;
 use crate::cli::notifying::{self, Activity};
-use crate::cli::{disks, settings};
 use crate::schedule::files::{
     Installation, MARK, Rights, Scheduler, Task, configuration_of, is_guest, program_of,
 };
+use crate::settings;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::error::SysError;
 use crate::sys::file::remove_if_present;

@@ -12,13 +12,13 @@ use crate::cli::commands::schedule::settled;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::health;
-use crate::cli::settings::fleet::FleetSettings;
-use crate::cli::settings::model::{Job, JobSettings};
-use crate::cli::settings::repository::RepositorySettings;
-use crate::cli::settings::retention::RetentionSettings;
 use crate::health::objectives::Objectives;
 use crate::schedule::calendar::{Calendar, FORGET_DAILY, FORGET_WEEKLY, within};
 use crate::schedule::files::{Rights, Task, WATCH};
+use crate::settings::fleet::FleetSettings;
+use crate::settings::model::{Job, JobSettings};
+use crate::settings::repository::RepositorySettings;
+use crate::settings::retention::RetentionSettings;
 use crate::store::directory_of;
 
 /// All scheduled tasks, backups first.

@@ -14,10 +14,10 @@ use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::joining::Invitation;
 use crate::cli::secrets;
-use crate::cli::settings::HOOK_FILE;
-use crate::cli::settings::model::{JobSettings, Settings};
-use crate::cli::settings::retention::RetentionSettings;
 use crate::schedule::calendar::{Calendar, EXPECTED};
+use crate::settings::HOOK_FILE;
+use crate::settings::model::{JobSettings, Settings};
+use crate::settings::retention::RetentionSettings;
 use crate::store::{check_url, directory_of};
 use crate::sys::file::absolute;
 use crate::text::escape;
@@ -275,7 +275,7 @@ pub fn refuse_changes(args: &Args, path: &Path, context: &Context) -> Result<(),
             || secrets::read_file(&path.with_file_name(HOOK_FILE), "secret")
                 .is_ok_and(|url| url.expose().trim() == whom)
     };
-    let mentions = |word: &String| crate::cli::settings::read(path).is_ok_and(|text| text.contains(word));
+    let mentions = |word: &String| crate::settings::read(path).is_ok_and(|text| text.contains(word));
     let runs = |when: &String| when == NEVER || jobs().any(|job| job.schedule.as_ref() == Some(when));
     let excludes = rules::checked(&args.excludes, context)?;
     let options = [

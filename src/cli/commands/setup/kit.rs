@@ -12,8 +12,8 @@ use crate::cli::exit::Failure;
 use crate::cli::kits::{self, Archive, Note};
 use crate::cli::opening;
 use crate::cli::secrets::OtherKeys;
-use crate::cli::settings::model::JobSettings;
 use crate::repo::open::stores::Expect;
+use crate::settings::model::JobSettings;
 use crate::sys::file::{absolute, atomic_write, create_private_dir};
 use crate::text::escape;
 

@@ -14,9 +14,9 @@ use crate::cli::browsing::Opened;
 use crate::cli::choosing::{own_host, path_of};
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::cli::global::GlobalArgs;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::EntryKind;
+use crate::settings::global::GlobalArgs;
 use crate::text::escape;
 
 /// A source with this many files is assumed to be restored, which bounds the time spent counting.

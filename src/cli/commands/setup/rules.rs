@@ -8,10 +8,10 @@ use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::backup::excludes::ExcludeArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::cli::settings::model::JobSettings;
-use crate::cli::settings::retention::RetentionSettings;
 use crate::filter::{check_pattern, read_exclude_file};
 use crate::maintain::retention::interval::Keep;
+use crate::settings::model::JobSettings;
+use crate::settings::retention::RetentionSettings;
 use crate::sys::file::absolute;
 
 const ITEMS_IN_A_LINE: usize = 6;

@@ -20,12 +20,12 @@ use crate::cli::exit::Failure;
 use crate::cli::opening;
 use crate::cli::published::RECOVERED;
 use crate::cli::secrets::OtherKeys;
-use crate::cli::settings::repository::RepositorySettings;
 use crate::cli::stating::has_key;
 use crate::crypto::x25519::Identity;
 use crate::health::record::Records;
 use crate::repo::config::ConfigError;
 use crate::repo::config::site::{Site, recognise};
+use crate::settings::repository::RepositorySettings;
 use crate::sys::child::Ending;
 use crate::sys::command::Input;
 use crate::sys::file::remove_if_present;
@@ -122,7 +122,7 @@ pub fn missing(
         }
         add("schedule the backups".into(), Work::Schedule);
     }
-    let text = context.global.config.as_ref().and_then(|path| crate::cli::settings::read(path).ok());
+    let text = context.global.config.as_ref().and_then(|path| crate::settings::read(path).ok());
     let has_operator = text.is_some_and(|text| text.starts_with(MARK))
         && (settings.channel.contains_key("operator") || settings.contact.contains_key("operator"));
     if answers.map_or(has_operator && is_untested, Answers::has_recipients) {

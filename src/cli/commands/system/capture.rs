@@ -17,7 +17,7 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::system_report::Section;
 use crate::cli::system_state;
 use crate::cli::system_state::{StateName, parse_state};
-use crate::cli::values::parse_duration;
+use crate::settings::values::parse_duration;
 use crate::sys::file::atomic_write;
 use crate::system::capture::Captured;
 use crate::system::diff::{Change, Difference, Severity, diff};

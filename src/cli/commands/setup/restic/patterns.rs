@@ -6,9 +6,9 @@
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::backup::excludes::ExcludeArgs;
 use crate::cli::context::Context;
-use crate::cli::environment;
 use crate::cli::exit::Failure;
 use crate::filter::read_exclude_file;
+use crate::settings::environment;
 use crate::text::escape;
 
 /// restic's options `given` as Lifeboat's. The lines of exclude files become patterns.

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
 
 use crate::base::error_kind::ErrorKind;
-
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::choosing::own_host;
@@ -15,16 +14,15 @@ use crate::cli::commands::wal::setup::failed;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
 use crate::cli::opening;
-use crate::cli::settings::model::JobSettings;
 use crate::database::client::Source;
 use crate::database::cluster::archiver::{ADDRESSES, DIRECTORY, KEY, address, address_line};
 use crate::database::cluster::home::{Home, NEW};
 use crate::database::cluster::layout::Layout;
-
 use crate::repo::keys::slots::contents::Contents;
 use crate::repo::keys::slots::{NewSlot, create_unlocked};
 use crate::repo::open::Repository;
 use crate::repo::wal::authors::objection_to_key;
+use crate::settings::model::JobSettings;
 use crate::store::directory_of;
 use crate::store::s3::S3Store;
 use crate::store::s3::options::S3Options;

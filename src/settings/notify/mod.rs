@@ -7,9 +7,6 @@ pub mod model;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::cli::settings::model::Settings;
-use crate::cli::settings::notify::channel::{ChannelSettings, FACILITIES};
-use crate::cli::settings::notify::model::{ContactSettings, GroupSettings, RuleSettings};
 use crate::notify::event::{Outcome, Severity};
 use crate::notify::model::{
     Audience, Channel, ChannelKind, Contact, Digest, Directory, Escalation, EscalationStep, Group, Rule,
@@ -17,6 +14,9 @@ use crate::notify::model::{
 };
 use crate::notify::quiet::{QuietHours, parse_day, parse_time_of_day};
 use crate::notify::route::ACK_WITHIN;
+use crate::settings::model::Settings;
+use crate::settings::notify::channel::{ChannelSettings, FACILITIES};
+use crate::settings::notify::model::{ContactSettings, GroupSettings, RuleSettings};
 use crate::text::zone::Zone;
 
 /// Converts the settings for the notifier. They were already checked; anything still invalid is left out.

@@ -1,13 +1,11 @@
 //! The options of every command.
-//!
-//! Kept out of `args` to avoid a cycle: `args` imports every command, and the commands use these options.
 
 use std::path::PathBuf;
 
 use clap::{ArgAction, Args, ValueEnum};
 
 use crate::base::time::Timestamp;
-use crate::cli::values::{parse_only_time, parse_size};
+use crate::settings::values::{parse_only_time, parse_size};
 use crate::text::escape::shell;
 use crate::text::format;
 

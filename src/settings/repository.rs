@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::cli::settings::hours::HoursSettings;
-use crate::cli::settings::notify::model::{RULES, RuleSettings};
 use crate::repo::config::fingerprint;
 use crate::schema::Kind;
 use crate::schema::keys::keys;
+use crate::settings::hours::HoursSettings;
+use crate::settings::notify::model::{RULES, RuleSettings};
 use crate::store::foreign;
 use crate::store::replicas::spec::{self, ReadPolicy};
 use crate::store::s3::options::with_option;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use chrono::Weekday;
 
 use crate::base::time::Clock as _;
-use crate::cli::settings::notify::model::TIME_OF_DAY;
 use crate::notify::quiet::{DAYS, parse_day, parse_time_of_day};
 use crate::schema::Kind;
 use crate::schema::keys::keys;
+use crate::settings::notify::model::TIME_OF_DAY;
 use crate::store::tuning::{Rates, Timetable};
 use crate::sys::clock::SystemClock;
 use crate::text::window::Window;

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::cli::settings::model::Settings;
 use crate::health::knowledge::Expectation;
+use crate::settings::model::Settings;
 
 /// Where a spelling is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

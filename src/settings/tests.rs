@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::check::check;
 use super::model::Settings;
 use super::{SettingsError, load, locate};
-use crate::cli::environment::Environment;
 use crate::schema::{Field, Kind};
+use crate::settings::environment::Environment;
 
 /// A file with every key of the schema.
 fn full() -> String {

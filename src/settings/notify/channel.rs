@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use serde::Deserialize;
 
-use crate::cli::settings::notify::model::AUDIENCE;
 use crate::notify::model::{SecretSource, SmtpTls};
 use crate::schema::keys::Written;
 use crate::schema::values::{duration, list};
 use crate::schema::{Field, Kind, Variant, field, required, variant};
+use crate::settings::notify::model::AUDIENCE;
 
 const SECRET: Kind = Kind::Checked(
     "the place of the secret: \"file:PATH\", \"env:NAME\", \"command:…\" (for `sh -c`) or \

@@ -1,4 +1,4 @@
-//! Finds and reads the configuration file.
+//! Floor 10: the configuration file, the environment and the global options.
 //!
 //! The working directory is deliberately not searched: a file that somebody left there could make `lifeboat`
 //! run commands. For the same reason, a file that anyone can write is refused.
@@ -6,7 +6,10 @@
 pub mod check;
 pub mod database;
 pub mod doubts;
+pub mod environment;
 pub mod fleet;
+pub mod former;
+pub mod global;
 pub mod hours;
 pub mod model;
 pub mod needs;
@@ -14,6 +17,7 @@ pub mod notify;
 pub mod protect;
 pub mod repository;
 pub mod retention;
+pub mod values;
 
 use std::io::Read;
 use std::os::unix::fs::MetadataExt as _;
@@ -21,9 +25,9 @@ use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::saved::{self, NotText};
-use crate::cli::environment::{Base, Environment};
-use crate::cli::settings::model::{JobSettings, Settings};
 use crate::schema::mistake::{Mistake, count};
+use crate::settings::environment::{Base, Environment};
+use crate::settings::model::{JobSettings, Settings};
 use crate::sys::home::Home;
 use crate::text::{escape, format};
 

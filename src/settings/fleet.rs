@@ -1,10 +1,10 @@
 //! `[fleet.NAME]`: what this machine does for other hosts of a repository.
 
-use crate::cli::settings::retention::RetentionSettings;
-use crate::cli::values::parse_host;
 use crate::health::objectives::Objectives;
 use crate::schema::Kind;
 use crate::schema::keys::keys;
+use crate::settings::retention::RetentionSettings;
+use crate::settings::values::parse_host;
 
 pub const HOSTS: Kind = Kind::CheckedList("a list of host names, or \"*\"", |text| {
     if text == "*" { Ok(()) } else { parse_host(text).map(drop) }

@@ -1,7 +1,7 @@
 //! The secrets and files that a configuration names but does not contain, and so a new machine lacks.
 
-use crate::cli::settings::model::Settings;
 use crate::notify::model::SecretSource;
+use crate::settings::model::Settings;
 
 /// What cannot be done without a secret or a file.
 #[derive(Clone, Debug, PartialEq, Eq)]

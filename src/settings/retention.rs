@@ -4,12 +4,12 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
 use crate::base::duration;
-use crate::cli::values::{parse_percent, parse_tag, parse_time_zone};
 use crate::maintain::retention::interval::{Interval, Keep};
 use crate::maintain::retention::{Period, Policy};
 use crate::schema::Kind;
 use crate::schema::keys::{Written, keys};
 use crate::schema::values::integer;
+use crate::settings::values::{parse_percent, parse_tag, parse_time_zone};
 use crate::text::zone::Zone;
 
 pub const TAGS: Kind = Kind::CheckedList("a list of tags, each one word, such as [\"nightly\"]", |text| {

@@ -9,12 +9,12 @@ use std::path::Path;
 use toml::Spanned;
 use toml::de::DeTable;
 
-use crate::cli::settings::model::Settings;
-use crate::cli::settings::notify;
 use crate::schema::Kind;
 use crate::schema::check::{finish, listed, named, parse, texts};
 use crate::schema::mistake::{Mistake, in_order};
 use crate::schema::values::integer;
+use crate::settings::model::Settings;
+use crate::settings::notify;
 use crate::store::replicas::spec::{self, PRIMARY, ReplicaSpec, Role};
 use crate::store::s3::options::S3Options;
 

@@ -5,12 +5,12 @@ use std::path::Path;
 
 use toml::de::DeTable;
 
-use crate::cli::settings::model::{JobSettings, Settings};
 use crate::filter::{Filter, FilterOptions, read_exclude_file};
 use crate::notify::channel::url::is_at;
 use crate::schema::check::{named, parse, texts};
 use crate::schema::doubts::{of_path, of_written_path};
 use crate::schema::mistake::{Mistake, in_order};
+use crate::settings::model::{JobSettings, Settings};
 use crate::sys::home::Home;
 
 /// The warnings about values in `source`, the text of `settings`.

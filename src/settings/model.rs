@@ -8,21 +8,21 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::cli::settings::database::DatabaseSettings;
-use crate::cli::settings::fleet::{FleetSettings, HOSTS};
-use crate::cli::settings::notify::channel::ChannelSettings;
-use crate::cli::settings::notify::model::{
-    ContactSettings, EscalationSettings, GroupSettings, NotifySettings, RULES, RuleSettings, TemplateSettings,
-};
-use crate::cli::settings::protect::{FreezeSettings, SnapshotSettings};
-use crate::cli::settings::repository::RepositorySettings;
-use crate::cli::settings::retention::{RetentionSettings, TAGS};
-use crate::cli::values::parse_host;
 use crate::health::objectives::Objectives;
 use crate::schedule::calendar::{self, Calendar};
 use crate::schema::keys::keys;
 use crate::schema::values::pattern;
 use crate::schema::{Kind, PATTERNS};
+use crate::settings::database::DatabaseSettings;
+use crate::settings::fleet::{FleetSettings, HOSTS};
+use crate::settings::notify::channel::ChannelSettings;
+use crate::settings::notify::model::{
+    ContactSettings, EscalationSettings, GroupSettings, NotifySettings, RULES, RuleSettings, TemplateSettings,
+};
+use crate::settings::protect::{FreezeSettings, SnapshotSettings};
+use crate::settings::repository::RepositorySettings;
+use crate::settings::retention::{RetentionSettings, TAGS};
+use crate::settings::values::parse_host;
 use crate::system::capture::contribute::BootWishes;
 
 const REPOSITORY_NAME: Kind = Kind::Name(&["repository"]);
