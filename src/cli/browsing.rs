@@ -14,9 +14,9 @@ use crate::browse::reading::{Reading, root_of};
 use crate::browse::row::Row;
 use crate::browse::walk::{Unreadable, look_through};
 use crate::cli::choosing::{self, FilterArgs};
+use crate::cli::console::Progress;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::cli::progress::Progress;
 use crate::cli::{notifying, opening};
 use crate::repo::open::prefetch::Purpose;
 use crate::repo::read::IndexedRepository;
@@ -36,7 +36,7 @@ const REASONS_LISTED_MAX: usize = 3;
 pub struct Opened<'a> {
     context: &'a Context,
     indexed: IndexedRepository,
-    progress: Progress,
+    progress: Box<dyn Progress>,
     /// The snapshots chosen so far, by name, so that each choice is reported once.
     chosen: RefCell<HashMap<String, Snapshot>>,
 }
@@ -53,7 +53,7 @@ impl<'a> Opened<'a> {
     pub fn reading(&self) -> Result<Reading<'_>, Failure> {
         Ok(Reading {
             repository: &self.indexed,
-            monitor: &self.progress,
+            monitor: &*self.progress,
             interrupt: self.context.interrupt()?,
             threads: parallel::workers(0),
         })
@@ -202,7 +202,7 @@ fn mode_text(mode: u32) -> String {
 /// Saves the known damage: in the repository if the key allows it, otherwise on this machine.
 pub fn remember_damage(context: &Context, indexed: &IndexedRepository, known: &KnownDamage) {
     let (repository, before) = (indexed.repository(), indexed.damage());
-    let kept = damage::save(repository, before, known, &notifying::host(context), SystemClock.now());
+    let kept = damage::save(repository, before, known, &notifying::host(context), context.clock.now());
     let text = match kept {
         Ok(Kept::InRepository) => return,
         Ok(Kept::Here(error)) => {
@@ -224,7 +224,7 @@ pub fn remember_damage(context: &Context, indexed: &IndexedRepository, known: &K
 pub fn remember_met(context: &Context, indexed: &IndexedRepository) {
     // Damage seen with `--as-of` says nothing about the repository's current state.
     if context.global.as_of.is_none()
-        && let Some(known) = indexed.newly_known(SystemClock.now())
+        && let Some(known) = indexed.newly_known(context.clock.now())
     {
         remember_damage(context, indexed, &known);
     }

@@ -22,6 +22,7 @@ use crate::repo::snapshot::choose::{self, Chosen, SnapshotList};
 use crate::repo::validity::epoch_store;
 use crate::repo::validity::visible::describe_revoked;
 use crate::rescue::whole::is_selected;
+use crate::settings::environment;
 use crate::settings::values::{parse_host, parse_tag};
 use crate::sys::clock::SystemClock;
 use crate::sys::file::absolute;
@@ -92,7 +93,7 @@ pub fn choose_for(
     filter: &FilterArgs,
 ) -> Result<Snapshot, Failure> {
     let repository = reading.repository.repository();
-    let chosen = choosing::choose(reading, name, &filter.preferring_own(repository), SystemClock.now())?;
+    let chosen = choosing::choose(reading, name, &filter.preferring_own(repository), context.clock.now())?;
     let chosen = print_notes(context, chosen);
     let wanted = path_of(path).ok().filter(|_| path.is_some_and(|path| path != Path::new("/")));
     let has_it = |one: &Snapshot| match &wanted {
@@ -112,7 +113,7 @@ pub fn choose_own(
 ) -> Result<Snapshot, Failure> {
     let own = own_hosts(context)?;
     let filter = filter.preferring_own(reading.repository.repository());
-    Ok(print_notes(context, choosing::choose_own(reading, name, &filter, &own, SystemClock.now())?))
+    Ok(print_notes(context, choosing::choose_own(reading, name, &filter, &own, context.clock.now())?))
 }
 
 /// Resolves `name` among the snapshots with a complete dump of the database `dump` (any database if empty).
@@ -127,9 +128,9 @@ pub fn choose_dump(
 ) -> Result<Snapshot, Failure> {
     let choose = |filter: &Filter| {
         if is_own {
-            Ok(choosing::choose_own(reading, name, filter, &own_hosts(context)?, SystemClock.now())?)
+            Ok(choosing::choose_own(reading, name, filter, &own_hosts(context)?, context.clock.now())?)
         } else {
-            Ok(choosing::choose(reading, name, filter, SystemClock.now())?)
+            Ok(choosing::choose(reading, name, filter, context.clock.now())?)
         }
     };
     let any = filter.preferring_own(reading.repository.repository());
@@ -144,7 +145,9 @@ pub fn choose_dump(
     let elsewhere = |failure: Failure| {
         let name = SnapshotName { host: None, ..name.clone() };
         let filter = Filter { dump: Some(dump.to_owned()), ..any.clone() };
-        let Ok(other) = choosing::choose(reading, &name, &filter, SystemClock.now()) else { return failure };
+        let Ok(other) = choosing::choose(reading, &name, &filter, context.clock.now()) else {
+            return failure;
+        };
         let (host, id) = (escape::text(&other.snapshot.host), other.snapshot.id.short());
         failure.also_hint(&format!("the host {host} has such a snapshot, {id}: name that host to use it"))
     };
@@ -198,7 +201,7 @@ pub fn select(
         return Ok(snapshot_list);
     }
     let choose = |name| {
-        let chosen = print_notes(context, snapshot_list.choose(name, &filter, SystemClock.now())?);
+        let chosen = print_notes(context, snapshot_list.choose(name, &filter, context.clock.now())?);
         warn_of_other_host(context, repository, (name, typed), &chosen, |one| shares_source(one, &chosen))?;
         Ok(chosen)
     };
@@ -292,7 +295,7 @@ pub fn warn_of_other_host(
         repository.keyring(),
         name,
         &of_own,
-        SystemClock.now(),
+        context.clock.now(),
     )?;
     let jobs = snapshot_list.snapshots.iter().filter(|one| own.contains(&one.host));
     let jobs: BTreeSet<(&String, &Option<String>)> = jobs.map(|one| (&one.host, &one.job)).collect();
@@ -300,7 +303,7 @@ pub fn warn_of_other_host(
         let job = name.job.clone().or((*job).clone().filter(|_| jobs.len() > 1));
         let name = SnapshotName { host: Some((*host).clone()), job, ..name.clone() };
         let found =
-            snapshot_list.choose(&name, &filter.preferring_own(repository), SystemClock.now()).ok()?;
+            snapshot_list.choose(&name, &filter.preferring_own(repository), context.clock.now()).ok()?;
         has_it(&found.snapshot).then_some((found.snapshot.time, name.to_string()))
     };
     if let Some((_, instead)) = jobs.iter().filter_map(of_job).max() {
@@ -315,8 +318,7 @@ pub fn warn_of_other_host(
 
 /// The command line of this process, with the snapshot `instead` in the place of `name`.
 fn retyped(name: &str, instead: &str) -> String {
-    let mut words: Vec<String> =
-        std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
+    let mut words: Vec<String> = environment::typed_words().skip(1).collect();
     let is_it = |word: &&mut String| {
         word.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(':'))
     };

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use crate::base::budget::Budget;
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::{Interrupt, Listener};
-use crate::base::time::Timestamp;
+use crate::base::time::{Clock, Timestamp};
 use crate::cli::exit::Failure;
 use crate::cli::output::{Output, WarningFilter};
 use crate::cli::secrets::{OtherKeys, PassphraseSource};
@@ -30,19 +30,19 @@ use crate::store::place;
 use crate::store::replicas::spec::{PRIMARY, ReadPolicy, ReplicaSpec, Role, SetOptions};
 use crate::store::side::share::Share;
 use crate::store::tuning::{Notice, Rates, Tuning};
-use crate::sys::{memory, signal, table, terminal};
+use crate::sys::{memory, signal, table};
 use crate::text::format;
 
 /// File in the state directory while `setup` tries the schedule. A shared ssh connection that is open then may be
 /// gone at night.
 pub const ON_TRIAL: &str = "schedule-on-trial";
 
-#[derive(Debug)]
 pub struct Context {
     /// Options typed before or after the command.
     pub global: GlobalArgs,
     pub environment: Environment,
     pub output: Output,
+    pub clock: &'static dyn Clock,
     /// Counters for retries, waits and other activity in the store wrappers.
     pub counters: Arc<Counters>,
     /// Non-fatal damage that has already been reported.
@@ -85,9 +85,14 @@ pub struct RepositoryChoice {
 }
 
 impl Context {
-    pub fn new(global: GlobalArgs, environment: Environment) -> Self {
-        let output = Output::new(&global, &environment);
+    pub fn new(
+        global: GlobalArgs,
+        environment: Environment,
+        output: Output,
+        clock: &'static dyn Clock,
+    ) -> Self {
         Self {
+            clock,
             global,
             environment,
             output,
@@ -101,6 +106,11 @@ impl Context {
             interrupt: Interrupt::default(),
             watches_signals: Cell::new(false),
         }
+    }
+
+    /// A fresh context with other options, which reads the configuration again.
+    pub fn with(&self, global: GlobalArgs) -> Self {
+        Self::new(global, self.environment.clone(), self.output, self.clock)
     }
 
     /// The configuration; empty if there is no file.
@@ -336,7 +346,7 @@ impl Context {
         tuning.ca_bundle = self.environment.path("AWS_CA_BUNDLE");
         tuning.uses_proxy = true;
         tuning.ssh.logins = self.environment.path("HOME").map(|home| home.join(".ssh/lifeboat"));
-        tuning.ssh.may_prompt = terminal::is_attended() && !self.output.json;
+        tuning.ssh.may_prompt = self.output.console.is_attended() && !self.output.json;
         tuning.ssh.shares_nothing =
             !tuning.ssh.may_prompt && self.state_dir().is_ok_and(|state| state.join(ON_TRIAL).exists());
         let output = self.output;
@@ -494,8 +504,8 @@ mod tests {
 
     use super::Context;
     use crate::base::error_kind::ErrorKind;
+    use crate::cli::fixture::Scripted;
     use crate::cli::secrets::PassphraseSource;
-    use crate::settings::environment::Environment;
     use crate::settings::global::GlobalArgs;
 
     const FILE: &str = "[defaults]\nrepository = 'b'\ncache_dir = '/file/cache'\n\
@@ -504,10 +514,7 @@ mod tests {
 
     fn context(file: &Path, global: GlobalArgs, variables: &[(&str, &str)]) -> Context {
         let global = GlobalArgs { config: Some(file.to_owned()), ..global };
-        Context::new(
-            global,
-            Environment::new(variables.iter().map(|(name, value)| (name.into(), value.into()))),
-        )
+        Scripted::answering(&[]).context(global, variables)
     }
 
     /// A configuration, with the keys that it names below `/file`.

@@ -57,17 +57,17 @@ pub fn knowledge(context: &Context, expects: bool) -> Result<Knowledge, Failure>
     let (policies, watched) = (fleet::policies(context)?, fleet::watched(context)?);
     if expects {
         for policy in policies.iter().filter(|policy| policy.is_fleet) {
-            records.expected(FLEET, &policy.repository, SystemClock.now())?;
+            records.expected(FLEET, &policy.repository, context.clock.now())?;
         }
         for task in &expectations {
-            records.expected(&task.kind, &task.name, SystemClock.now())?;
+            records.expected(&task.kind, &task.name, context.clock.now())?;
         }
         for job in &jobs {
-            records.expected("backup", &job.name, SystemClock.now())?;
+            records.expected("backup", &job.name, context.clock.now())?;
         }
     }
     Ok(Knowledge {
-        now: SystemClock.now(),
+        now: context.clock.now(),
         host: notifying::host(context),
         jobs,
         general: settings.objectives.clone(),
@@ -79,7 +79,7 @@ pub fn knowledge(context: &Context, expects: bool) -> Result<Knowledge, Failure>
         watched,
         logs: logs::noted(context)?,
         expectations,
-        records: records.as_of(SystemClock.now()),
+        records: records.as_of(context.clock.now()),
         seen: seen(context, &state)?,
         wear: wear::noted(context)?,
         undelivered: undelivered(context),

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use crate::base::time::Clock as _;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::database::cluster::archiver::{ADDRESSES, DIRECTORY, address, missing_store};
@@ -15,7 +14,6 @@ use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::wal::base::{Base, Span};
 use crate::repo::wal::local::system_of;
-use crate::sys::clock::SystemClock;
 
 /// Renews the notes about the repository `title`. `snapshots` are all of its own, if the key can read them:
 /// then other hosts' databases are noted too, and those without a backup are dropped.
@@ -60,7 +58,7 @@ pub fn noted(context: &Context) -> Result<Vec<LogHealth>, Failure> {
     let notes = Note::list(&context.state_dir()?).into_iter().filter(is_wanted);
     let health = |note: Note| LogHealth {
         archiver_fault: archiver_fault(context, &note),
-        ..note.at(SystemClock.now())
+        ..note.at(context.clock.now())
     };
     Ok(notes.map(health).collect())
 }

@@ -8,14 +8,16 @@
 mod macros;
 
 pub mod args;
-pub mod asking;
 pub mod browsing;
 pub mod choosing;
 pub mod commands;
+pub mod console;
 pub mod context;
 mod databases;
 mod disks;
 pub mod exit;
+#[cfg(test)]
+pub mod fixture;
 mod fleet;
 pub mod guarding;
 pub mod guides;
@@ -42,6 +44,7 @@ mod stating;
 mod stranger;
 pub mod system_report;
 pub mod system_state;
+pub mod terminal;
 mod typed;
 pub mod values;
 mod versions;
@@ -63,6 +66,7 @@ use crate::cli::commands::wal::fetch;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Deadline, Failure, Outcome};
 use crate::settings::environment::Environment;
+use crate::sys::clock::SystemClock;
 use crate::sys::{process, signal, watchdog};
 
 pub fn main() -> ExitCode {
@@ -88,7 +92,8 @@ fn run(typed: Vec<OsString>, environment: Environment) -> u8 {
         Err(error) if is_fetch && error.use_stderr() => return refuse(&error, wants_json).max(fetch::FATAL),
         Err(error) => return refuse(&error, wants_json),
     };
-    let context = Context::new(cli.global, environment);
+    let output = terminal::output(&cli.global, &environment);
+    let context = Context::new(cli.global, environment, output, &SystemClock);
     for doubt in cli.doubts.into_iter().chain(typed::doubts_of_variables(&context.environment)) {
         context.output.warning(&doubt);
     }

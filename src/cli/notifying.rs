@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Local;
-use crate::base::time::Clock as _;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Deadline, Failure, Outcome as Ending};
 use crate::cli::notifying::activity::event;
@@ -25,7 +24,6 @@ use crate::notify::model::Rule;
 use crate::notify::notifier::Raised;
 use crate::repo::layout::host_for_key;
 use crate::repo::remedy::Step;
-use crate::sys::clock::SystemClock;
 use crate::sys::{process, terminal};
 use crate::text::format;
 
@@ -148,9 +146,9 @@ fn unprotected(context: &Context, activity: &Activity, text: &str) {
     });
     let last = activity.record(context).and_then(|record| record.done_at());
     let lapse = Lapse { host: &host, name: &activity.name, noun: "backup", last, limit };
-    let title = Some(lapse.failure_title(SystemClock.now()));
+    let title = Some(lapse.failure_title(context.clock.now()));
     let tried =
-        format!("The backup of {} failed: {text}", format::weekday(activity.began, SystemClock.now()));
+        format!("The backup of {} failed: {text}", format::weekday(activity.began, context.clock.now()));
     let text = advice(&tried, &backup_command(&activity.record_name()));
     tell(context, &Activity { title, ..activity.clone() }, Outcome::Failed, &text);
 }
@@ -165,7 +163,7 @@ pub fn note(context: &Context, activity: &Activity, outcome: Outcome, exit_statu
     let attempt = Attempt {
         host: host(context),
         began: activity.began,
-        ended: SystemClock.now(),
+        ended: context.clock.now(),
         outcome,
         exit_status,
         message: text.to_owned(),

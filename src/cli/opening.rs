@@ -246,7 +246,7 @@ pub fn changing(
     refuse_single_replica(context, job, doing)?;
     let repository = able(context, job, role, doing)?;
     let epoch = revoke::refuse(repository.client(), repository.keyring())?;
-    if let Some(text) = clock::behind(SystemClock.now(), [epoch.time].into_iter()) {
+    if let Some(text) = clock::behind(context.clock.now(), [epoch.time].into_iter()) {
         context.output.warning(&text);
     }
     Ok(repository)
@@ -429,7 +429,7 @@ pub fn without_config(
     }
     let credentials = Credentials::of_files(choice)?;
     let Some(export) = credentials.exports.first() else { return Err(failure) };
-    let (config, keyring) = export.rebuild_config(SystemClock.now())?;
+    let (config, keyring) = export.rebuild_config(context.clock.now())?;
     if !copies::is_of(&client, &keyring)? {
         let text = format!("the exported key belongs to another repository than {}", client.location());
         return Err(if error.kind() == ErrorKind::Damage {

@@ -1,28 +1,21 @@
-//! A command's result on standard output: text, or one JSON document.
-//!
-//! Progress, warnings and failures go to standard error, and are handled elsewhere.
+//! What a command says, asks and writes, as `--quiet`, `--json` and the colours allow.
 
 use std::collections::HashSet;
 use std::io::{self, BufWriter, Write};
 use std::sync::{Mutex, PoisonError};
 
-use serde::Serialize;
-
+use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::{Event, Local, Monitor};
 use crate::base::password;
+use crate::cli::console::{Console, Progress, ProgressOptions};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::progress::{Progress, ProgressOptions, width};
-use crate::settings::environment::Environment;
-use crate::settings::global::{ColorWhen, GlobalArgs};
-use crate::sys::status_line::{Stdout, say};
-use crate::sys::terminal;
 use crate::text::escape;
 use crate::text::style::Style;
-use crate::text::table::Table;
 
 /// How results are shown.
 #[derive(Clone, Copy, Debug)]
 pub struct Output {
+    pub console: &'static dyn Console,
     /// One JSON document instead of text.
     pub json: bool,
     /// Only the result itself, warnings and errors.
@@ -33,35 +26,14 @@ pub struct Output {
     pub width: Option<usize>,
     /// Colours of standard output.
     pub style: Style,
-    error_style: Style,
+    pub error_style: Style,
     /// True if progress can be drawn: there is a terminal, and `--quiet` was not given.
     pub draws: bool,
 }
 
 impl Output {
-    pub fn new(global: &GlobalArgs, environment: &Environment) -> Self {
-        let dumb = environment.get("TERM").is_some_and(|term| term == "dumb");
-        let stderr_is_terminal = terminal::stderr_is_terminal();
-        let colors = |is_terminal: bool| match global.color.unwrap_or(ColorWhen::Auto) {
-            ColorWhen::Always => true,
-            ColorWhen::Never => false,
-            ColorWhen::Auto => is_terminal && !dumb && environment.get("NO_COLOR").is_none(),
-        };
-        let columns = environment.get("COLUMNS").and_then(|text| text.to_str()?.parse().ok());
-        Self {
-            json: global.json,
-            quiet: global.quiet,
-            verbose: global.verbose,
-            width: width(terminal::stdout_is_terminal(), terminal::width_columns())
-                .or(columns.filter(|columns| (20..=10_000).contains(columns))),
-            style: Style::new(colors(terminal::stdout_is_terminal())),
-            error_style: Style::new(colors(stderr_is_terminal)),
-            draws: stderr_is_terminal && !dumb && !global.quiet && !global.no_progress,
-        }
-    }
-
-    pub fn progress(&self) -> Progress {
-        Progress::new(ProgressOptions {
+    pub fn progress(&self) -> Box<dyn Progress> {
+        self.console.progress(ProgressOptions {
             draw: self.draws,
             details: self.verbose > 0,
             style: self.error_style,
@@ -73,31 +45,10 @@ impl Output {
         self.write(|out| out.write_all(text.as_bytes()))
     }
 
-    pub fn table(&self, table: &Table) -> CommandResult {
-        self.text(&table.render(self.width, self.style))
-    }
-
-    /// Writes a document, followed by a line feed.
-    pub fn document<T: Serialize>(&self, document: &T) -> CommandResult {
-        self.write(|out| {
-            serde_json::to_writer(&mut *out, document)?;
-            out.write_all(b"\n")
-        })
-    }
-
-    /// Writes the document with `--json`, otherwise the text. `--quiet` suppresses only the text.
-    pub fn report<T: Serialize>(&self, document: &T, text: impl FnOnce() -> String) -> CommandResult {
-        match () {
-            () if self.json => self.document(document),
-            () if self.quiet => Ok(Outcome::Done),
-            () => self.text(&text()),
-        }
-    }
-
     /// Runs `write` on buffered standard output, then flushes. A closed pipe, as with `head`, is ignored: the
     /// command continues and exits with its usual status.
     pub fn write(&self, write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> CommandResult {
-        let mut out = BufWriter::with_capacity(64 << 10, Stdout::lock());
+        let mut out = BufWriter::with_capacity(64 << 10, self.console.out());
         match write(&mut out).and_then(|()| out.flush()) {
             Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(Failure::output(&error)),
             _ => Ok(Outcome::Done),
@@ -106,16 +57,25 @@ impl Output {
 
     /// Reports a failure after which the command continues.
     pub fn failure(&self, failure: &Failure) {
-        say(failure.for_people().trim_end_matches('\n'));
+        self.console.say(failure.for_people().trim_end_matches('\n'));
         if self.json {
             // If it cannot be written, the exit status still reports the failure.
-            let _ = writeln!(Stdout::lock(), "{}", failure.for_scripts());
+            let _ = writeln!(self.console.out(), "{}", failure.for_scripts());
         }
+    }
+
+    /// A line typed at the terminal, trimmed. Without a terminal, the error says what to do `instead`.
+    pub fn answer(&self, prompt: &str, instead: &str) -> Result<String, Failure> {
+        let typed = self.console.ask(prompt).map_err(|error| match error.kind() {
+            ErrorKind::Interrupted => Failure::new(ErrorKind::Interrupted, "interrupted"),
+            _ => Failure::of(ErrorKind::Usage, &error).hint(instead),
+        })?;
+        Ok(typed.trim().to_owned())
     }
 
     /// Prints a warning, even with `--quiet`.
     pub fn warn(&self, text: &str) {
-        say(&format!("lifeboat: {}", self.error_style.yellow(&password::hidden_in(text))));
+        self.console.say(&format!("lifeboat: {}", self.error_style.yellow(&password::hidden_in(text))));
     }
 
     /// Like `warn`, but escapes `text` and prefixes it with "warning: ".
@@ -125,13 +85,13 @@ impl Output {
 
     /// Prints a line of a log to standard error, even with `--quiet`.
     pub fn log(&self, line: &str) {
-        say(line);
+        self.console.say(line);
     }
 
     /// Prints a note to standard error, unless `--quiet` was given.
     pub fn note(&self, text: &str) {
         if !self.quiet {
-            say(text);
+            self.console.say(text);
         }
     }
 }

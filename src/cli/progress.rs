@@ -14,10 +14,10 @@ use std::time::{Duration, Instant};
 use unicode_width::UnicodeWidthStr;
 
 use crate::base::monitor::{Event, Monitor};
+use crate::cli::console::{Progress, ProgressOptions, Warnings};
 use crate::store::counters::Counters;
 use crate::sys::status_line::{StatusLine, say};
 use crate::sys::terminal;
-use crate::text::style::Style;
 use crate::text::table::{Shrink, fit};
 use crate::text::{escape, format};
 
@@ -28,30 +28,14 @@ const RATE_WINDOW: Duration = Duration::from_secs(10);
 /// Maximum number of warnings kept for the final document; the rest are only counted.
 const WARNINGS_KEPT: usize = 1000;
 
-#[derive(Clone, Copy, Debug, Default)]
-pub struct ProgressOptions {
-    /// Draw the line: there is a terminal, and `--quiet` was not given.
-    pub draw: bool,
-    /// Print details as well.
-    pub details: bool,
-    pub style: Style,
-}
-
 /// Displays events, and keeps warnings.
 #[derive(Debug)]
-pub struct Progress {
+pub struct ProgressLine {
     options: ProgressOptions,
     state: Arc<State>,
     /// The thread that draws, until the display is finished.
     drawer: Mutex<Option<JoinHandle<()>>>,
     warnings: Mutex<Warnings>,
-}
-
-#[derive(Clone, Debug, Default)]
-pub struct Warnings {
-    /// The first `WARNINGS_KEPT` warnings.
-    pub kept: Vec<String>,
-    pub count: u64,
 }
 
 #[derive(Debug, Default)]
@@ -90,23 +74,11 @@ struct Words {
     rate: Rate,
 }
 
-impl Progress {
+impl ProgressLine {
     pub fn new(options: ProgressOptions) -> Self {
         let state = Arc::new(State::default());
         let drawer = options.draw.then(|| start_drawing(Arc::clone(&state))).flatten();
         Self { options, state, drawer: Mutex::new(drawer), warnings: Mutex::default() }
-    }
-
-    /// Also shows what is sent from now on, to each of `stores` object stores.
-    pub fn watch_traffic(&self, counters: &Arc<Counters>, stores: u64) {
-        let before_bytes = counters.read().sent_bytes;
-        self.state.traffic.get_or_init(|| Traffic { counters: Arc::clone(counters), before_bytes, stores });
-    }
-
-    /// Clears the line and returns the warnings.
-    pub fn finish(&self) -> Warnings {
-        self.clear();
-        std::mem::take(&mut lock(&self.warnings))
     }
 
     fn clear(&self) {
@@ -119,13 +91,25 @@ impl Progress {
     }
 }
 
-impl Drop for Progress {
+impl Progress for ProgressLine {
+    fn watch_traffic(&self, counters: &Arc<Counters>, stores: u64) {
+        let before_bytes = counters.read().sent_bytes;
+        self.state.traffic.get_or_init(|| Traffic { counters: Arc::clone(counters), before_bytes, stores });
+    }
+
+    fn finish(&self) -> Warnings {
+        self.clear();
+        std::mem::take(&mut lock(&self.warnings))
+    }
+}
+
+impl Drop for ProgressLine {
     fn drop(&mut self) {
         self.clear();
     }
 }
 
-impl Monitor for Progress {
+impl Monitor for ProgressLine {
     fn is_watched(&self) -> bool {
         self.options.draw
     }
@@ -284,11 +268,12 @@ mod tests {
 
     use unicode_width::UnicodeWidthStr;
 
-    use super::{Progress, ProgressOptions, Rate, WARNINGS_KEPT, width};
+    use super::{ProgressLine, ProgressOptions, Rate, WARNINGS_KEPT, width};
     use crate::base::monitor::{Event, Monitor};
+    use crate::cli::console::Progress as _;
 
-    fn running() -> Progress {
-        let progress = Progress::new(ProgressOptions::default());
+    fn running() -> ProgressLine {
+        let progress = ProgressLine::new(ProgressOptions::default());
         progress.event(Event::Stage("restoring"));
         progress.event(Event::Total { files: 10, bytes: 10 << 20 });
         progress.state.line(Duration::ZERO, 80);
@@ -368,7 +353,7 @@ mod tests {
 
     #[test]
     fn many_threads_may_report_while_the_line_is_drawn() {
-        let progress = Progress::new(ProgressOptions { draw: true, ..ProgressOptions::default() });
+        let progress = ProgressLine::new(ProgressOptions { draw: true, ..ProgressOptions::default() });
         progress.event(Event::Stage("testing"));
         progress.event(Event::Total { files: 4000, bytes: 4000 << 20 });
         std::thread::scope(|scope| {
@@ -391,7 +376,7 @@ mod tests {
 
     #[test]
     fn warnings_are_all_counted_and_not_all_kept() {
-        let progress = Progress::new(ProgressOptions::default());
+        let progress = ProgressLine::new(ProgressOptions::default());
         for _ in 0..WARNINGS_KEPT + 5 {
             progress.warnings.lock().unwrap().count += 1;
         }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::base::role::Role;
-use crate::base::time::{Clock as _, Timestamp};
+use crate::base::time::Timestamp;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
 use crate::cli::secrets::PassphraseSource;
@@ -24,7 +24,6 @@ use crate::settings;
 use crate::settings::model::{Job, JobSettings};
 use crate::store::replicas::status::ReplicaState;
 use crate::store::ssh::ServerFacts;
-use crate::sys::clock::SystemClock;
 use crate::sys::file::{absolute, atomic_write, create_private_dir, read_bounded};
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
@@ -146,7 +145,7 @@ fn state(
     (host, scope): (&str, &str),
     jobs: &[Job<'_>],
 ) -> Result<(), Failure> {
-    let (client, keyring, now) = (repository.client(), repository.keyring(), SystemClock.now());
+    let (client, keyring, now) = (repository.client(), repository.keyring(), context.clock.now());
     // Several configurations may share a host and a state directory.
     let configuration =
         settings::locate(context.global.config.as_deref(), &context.environment).map(absolute);

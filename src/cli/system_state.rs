@@ -8,7 +8,6 @@ use std::time::Duration;
 use crate::base::error_kind::ErrorKind;
 use crate::base::limits;
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::browse::cat::cat;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::Reading;
@@ -21,7 +20,6 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::KIND_SYSTEM;
 use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::settings::values::parse_snapshot;
-use crate::sys::clock::SystemClock;
 use crate::sys::file::read_text;
 use crate::sys::parallel;
 use crate::system::capture::{Captured, Options, capture};
@@ -85,10 +83,10 @@ pub fn live(
     context: &Context,
 ) -> Result<Captured, Failure> {
     let mut options =
-        Options { root: root.to_owned(), keeps_luks_headers, ..Options::new(SystemClock.now()) };
+        Options { root: root.to_owned(), keeps_luks_headers, ..Options::new(context.clock.now()) };
     options.time_limit = limit.unwrap_or(options.time_limit);
     let progress = context.output.progress();
-    let captured = capture(&options, context.interrupt()?, &progress)?;
+    let captured = capture(&options, context.interrupt()?, &*progress)?;
     progress.finish();
     if context.interrupt()?.is_set() {
         Err(Failure::new(ErrorKind::Interrupted, "interrupted while looking at the system"))
@@ -118,7 +116,7 @@ fn of_snapshot(
     let progress = context.output.progress();
     let reading = Reading {
         repository: &indexed,
-        monitor: &progress,
+        monitor: &*progress,
         interrupt: context.interrupt()?,
         threads: parallel::workers(0),
     };

@@ -3,7 +3,6 @@
 //! `repair --snapshots` replaces a damaged snapshot with an incomplete one. If the lost data comes back
 //! before the original is pruned, the original takes its place again.
 
-use crate::base::time::Clock as _;
 use crate::browse::reading::Reading;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
@@ -13,7 +12,6 @@ use crate::repo::census::protections;
 use crate::repo::open::Repository;
 use crate::repo::snapshot;
 use crate::repo::validity::visible::Visibility;
-use crate::sys::clock::SystemClock;
 use crate::sys::parallel;
 
 /// Brings back the better versions of incomplete snapshots, forgets the needless ones, and says so.
@@ -27,11 +25,11 @@ pub fn settle(context: &Context, repository: &Repository, is_dry_run: bool) -> R
     }
     let indexed = repository.clone().load_index()?;
     let (monitor, interrupt, threads) =
-        (&context.output.progress(), context.interrupt()?, parallel::workers(0));
+        (&*context.output.progress(), context.interrupt()?, parallel::workers(0));
     let reading = Reading { repository: &indexed, monitor, interrupt, threads };
-    let remaking = remake::Context::of(&reading, &SystemClock);
+    let remaking = remake::Context::of(&reading, context.clock);
     let mut salvager = Salvager::new(&reading, &valid, &remaking);
-    let protected = protections::in_force(repository, &visibility, SystemClock.now());
+    let protected = protections::in_force(repository, &visibility, context.clock.now());
     let note = |text: String| {
         context.output.note(&format!("{}{text}", if is_dry_run { "would be done: " } else { "" }))
     };

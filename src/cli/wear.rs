@@ -89,7 +89,7 @@ pub fn noted(context: &Context) -> Result<Vec<WearNote>, Failure> {
     notes.retain_mut(|note| {
         let named = configured.iter().find(|choice| place_of(&choice.url) == note.place);
         named.iter().for_each(|choice| note.repository = choice.title());
-        note.wear.expire(SystemClock.now());
+        note.wear.expire(context.clock.now());
         !note.wear.is_empty() && (named.is_some() || configured.is_empty())
     });
     Ok(notes)

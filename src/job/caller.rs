@@ -1,5 +1,7 @@
 //! What a job needs of whoever runs it.
 
+use std::ops::Deref;
+
 use crate::backup::error::BackupError;
 use crate::base::monitor::{Interrupt, Monitor};
 use crate::health::record::Record;
@@ -12,7 +14,7 @@ use crate::job::spec::Work;
 pub trait Caller {
     type Failure: JobFailure;
     /// Shows a backup's progress until it is dropped.
-    type Progress: Monitor;
+    type Progress: Deref<Target = dyn Monitor>;
 
     /// The settings as they are now.
     fn work(&self) -> Result<Work, Self::Failure>;

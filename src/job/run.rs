@@ -50,7 +50,7 @@ pub fn back_up<C: Caller>(caller: &C) -> Result<Done, C::Failure> {
     let mut first = Some(resolve(&work, caller)?);
     let destination = caller.destination()?;
     let progress = caller.progress();
-    let engine = backup::Context { monitor: &progress, interrupt: caller.interrupt(), clock: &SystemClock };
+    let engine = backup::Context { monitor: &*progress, interrupt: caller.interrupt(), clock: &SystemClock };
     let report = restart::until_valid(&work.options, &engine, || {
         let resolved = first.take().map_or_else(|| resolve(&work, caller), Ok)?;
         let repository = destination.repository.clone();

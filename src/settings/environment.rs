@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 
+use crate::sys::error::{SysError, SysResult};
 use crate::sys::home::Home;
 use crate::sys::process;
 
@@ -157,6 +158,20 @@ impl std::fmt::Debug for Environment {
 /// Reads a variable on demand, such as one configured as the source of a secret (`env:NAME`).
 pub fn named(name: &str) -> Option<OsString> {
     std::env::var_os(name).filter(|value| !value.is_empty())
+}
+
+/// The names of all variables of this process, to keep them from a child.
+pub fn names() -> impl Iterator<Item = OsString> {
+    std::env::vars_os().map(|(name, _)| name)
+}
+
+/// The command line of this process, for a hint that repeats it.
+pub fn typed_words() -> impl Iterator<Item = String> {
+    std::env::args_os().map(|word| word.to_string_lossy().into_owned())
+}
+
+pub fn own_program() -> SysResult<PathBuf> {
+    std::env::current_exe().map_err(|error| SysError::new("find", *b"lifeboat", error))
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::base::error_kind::ErrorKind;
-use crate::base::time::{Clock as _, Timestamp};
+use crate::base::time::Timestamp;
 use crate::cli::commands::backup::caller::CommandLine;
 use crate::cli::commands::backup::excludes::ExcludeArgs;
 use crate::cli::commands::backup::report::dry_run;
@@ -27,7 +27,6 @@ use crate::notify::alarm::advice;
 use crate::notify::event::{Outcome as EventOutcome, Severity};
 use crate::settings::model::Job;
 use crate::settings::values::{parse_host, parse_tag, parse_time};
-use crate::sys::clock::SystemClock;
 use crate::text::escape;
 
 /// How long an interrupted backup may take to finish its uploads.
@@ -245,7 +244,7 @@ fn run_one(args: &Args, context: &Context, job: Option<Job<'_>>) -> CommandResul
     let is_elsewhere = activity.as_ref().is_some_and(|activity| activity.recorded_as.is_some());
     let _running = job.filter(|_| !is_elsewhere).and_then(|(name, _)| {
         let records = Records::open(&context.state_dir().ok()?);
-        records.begin("backup", name, notifying::host(context), SystemClock.now())
+        records.begin("backup", name, notifying::host(context), context.clock.now())
     });
     if let Some(activity) = &activity {
         notifying::begun(context, activity);

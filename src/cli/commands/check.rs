@@ -9,7 +9,6 @@ use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::browsing::remember_damage;
 use crate::cli::commands::replica::status;
 use crate::cli::context::Context;
@@ -34,7 +33,6 @@ use crate::settings::values::parse_duration;
 use crate::store::replicas::compare::Comparison;
 use crate::store::replicas::compare::Depth;
 use crate::store::replicas::status::ReplicaState;
-use crate::sys::clock::SystemClock;
 use crate::sys::parallel;
 use crate::text::escape;
 use crate::text::format;
@@ -312,10 +310,10 @@ fn examine(
     let progress = context.output.progress();
     let checking = check::Context {
         repository: indexed,
-        monitor: &progress,
+        monitor: &*progress,
         interrupt: context.interrupt()?,
         threads: parallel::workers(0),
-        now: SystemClock.now(),
+        now: context.clock.now(),
         is_past: context.global.as_of.is_some(),
     };
     let wear = wear::waiting(context, &context.repository(None)?.url);
@@ -393,7 +391,7 @@ fn remember_readings(args: &Args, context: &Context, repository: &Repository, re
     if context.global.as_of.is_some() || keyring.role() < Role::Restorer {
         return;
     }
-    let (host, now) = (notifying::host(context), SystemClock.now());
+    let (host, now) = (notifying::host(context), context.clock.now());
     let lists = readings.verified.list_count();
     let merges = args.merge && lists > 1 || args.shard.is_none() && lists >= LISTS_MAX;
     let saved = if merges {

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
-use crate::base::time::{Clock as _, Timestamp};
+use crate::base::time::Timestamp;
 use crate::browse::reading::Reading;
 use crate::cli::browsing::remember_met;
 use crate::cli::choosing::{FilterArgs, select};
@@ -28,7 +28,6 @@ use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::repo::snapshot::choose::{SnapshotList, describe};
 use crate::repo::wal;
 use crate::settings::values::parse_snapshot;
-use crate::sys::clock::SystemClock;
 use crate::sys::parallel;
 use crate::text::{escape, format};
 
@@ -143,8 +142,8 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     let indexed = source.load_index()?;
     let progress = context.output.progress();
     let reading =
-        Reading { repository: &indexed, monitor: &progress, interrupt, threads: parallel::workers(0) };
-    let remaking = remake::Context::of(&reading, &SystemClock);
+        Reading { repository: &indexed, monitor: &*progress, interrupt, threads: parallel::workers(0) };
+    let remaking = remake::Context::of(&reading, context.clock);
     let client = target.client().clone();
     let mut copier = Copier::new(&reading, &all, target.clone(), &remaking)?;
     let heals = !args.dry_run && has_losses(&copier, &target)?;
@@ -152,7 +151,7 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     let result = copy_each(args, &mut copier, &chosen, heals, &mut rows);
     let result = if args.dry_run { result } else { result.and(copier.finish()) };
     let copy_log =
-        || wal::copy::copy((&indexed, &target), &chosen, args.dry_run, SystemClock.now(), interrupt);
+        || wal::copy::copy((&indexed, &target), &chosen, args.dry_run, context.clock.now(), interrupt);
     let log = result.is_ok().then(copy_log).transpose()?.unwrap_or_default();
     progress.finish();
     if !args.dry_run && result.is_ok() {

@@ -12,7 +12,7 @@ use serde::Serialize;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
-use crate::base::time::{Clock as _, Timestamp};
+use crate::base::time::Timestamp;
 use crate::cli::commands::forget::plan::{GroupPlan, Plan, Wanted, plan, wanted};
 use crate::cli::commands::prune;
 use crate::cli::context::Context;
@@ -26,7 +26,6 @@ use crate::repo::validity::visible::Visibility;
 use crate::settings::model::JobSettings;
 use crate::settings::retention::RetentionSettings;
 use crate::settings::values::{parse_duration, parse_host};
-use crate::sys::clock::SystemClock;
 use crate::text::format;
 use crate::text::table::{Shrink, Table};
 
@@ -156,7 +155,7 @@ fn forget(
 ) -> Result<(Repository, Vec<SnapshotId>, bool), Failure> {
     let repository = opening::changing(context, job, Role::Maintainer, "forgetting snapshots")?.remembering();
     let (client, keyring) = (repository.client(), repository.keyring());
-    let now = SystemClock.now();
+    let now = context.clock.now();
     let visibility = Visibility::read(client, keyring)?;
     let protected: HashSet<_> = protections::in_force(&repository, &visibility, now).into_keys().collect();
     let Plan { groups, skipped, others } = plan(args, wanted, &repository, &protected, now, context)?;

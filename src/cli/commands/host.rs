@@ -8,14 +8,13 @@ mod mark;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::base::time::{Clock as _, Timestamp};
+use crate::base::time::Timestamp;
 use crate::cli::context::Context;
 use crate::cli::exit::CommandResult;
 use crate::cli::exit::Failure;
 use crate::repo::hosts::notes::Deed;
 use crate::repo::hosts::notes::Mark;
 use crate::settings::values::{parse_duration, parse_end, parse_host, parse_size};
-use crate::sys::clock::SystemClock;
 
 /// Commands for the hosts of a repository; see lifeboat-fleet(7).
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -144,7 +143,7 @@ pub struct RenameArgs {
 }
 
 pub fn run(command: &Command, context: &Context) -> CommandResult {
-    let now = SystemClock.now();
+    let now = context.clock.now();
     match command {
         Command::Add(args) => add::run(args, context),
         Command::List => list::run(context),

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::commands::key::{read_recipients, slot_label};
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -34,7 +33,6 @@ use crate::store::s3::options::S3Options;
 use crate::store::serve::ServedStore;
 use crate::store::sftp::SftpStore;
 use crate::store::ssh::address::{Protocol, SshAddress};
-use crate::sys::clock::SystemClock;
 use crate::sys::process;
 use crate::text::escape;
 
@@ -223,7 +221,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     };
     let client = store(context, &choice, Expect::Nothing)?;
     let model = model.as_ref().map(Repository::keyring);
-    let (config, keyring) = init::create(model, &client, &recipients, &label, SystemClock.now(), &prompts())?;
+    let (config, keyring) =
+        init::create(model, &client, &recipients, &label, context.clock.now(), &prompts())?;
     if !config.has_exclusive_create() {
         context.output.warn(&escape::lines(&format!(
             "warning: {} lets racing writers replace each other's objects; backups are safe there, but only \

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
-use crate::base::time::{Clock as _, Timestamp};
+use crate::base::time::Timestamp;
 use crate::cli::choosing::{FilterArgs, select};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure};
@@ -14,7 +14,6 @@ use crate::repo::census::protections;
 use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::repo::validity::forget::{DecisionKind, Decisions, decide};
 use crate::settings::values::{parse_end, parse_snapshot};
-use crate::sys::clock::SystemClock;
 use crate::text::format;
 
 /// Protect snapshots from being forgotten
@@ -41,7 +40,7 @@ pub struct Args {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    if let Some(until) = args.until.filter(|until| *until <= SystemClock.now()) {
+    if let Some(until) = args.until.filter(|until| *until <= context.clock.now()) {
         return Err(Failure::usage(format!("--until {} is in the past", format::timestamp(until))));
     }
     let repository = opening::changing(context, None, Role::Maintainer, "protecting snapshots")?;
@@ -58,9 +57,9 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         };
     if args.release {
         let release = Decisions::read(client, keyring)?.undo(DecisionKind::Protect, &snapshots);
-        decide(client, keyring, release, SystemClock.now())?;
+        decide(client, keyring, release, context.clock.now())?;
     } else {
-        protections::protect(&repository, &snapshots, args.until, SystemClock.now())?;
+        protections::protect(&repository, &snapshots, args.until, context.clock.now())?;
     }
     let longer = match args.until {
         Some(until) => Decisions::read(client, keyring)?.protected(until),

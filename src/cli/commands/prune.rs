@@ -5,7 +5,6 @@ use std::time::Duration;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Activity};
@@ -20,7 +19,6 @@ use crate::maintain::repair::repair_index;
 use crate::repo::open::Repository;
 use crate::settings::model::JobSettings;
 use crate::settings::values::{parse_duration, parse_percent, parse_size};
-use crate::sys::clock::SystemClock;
 use crate::sys::process;
 use crate::text::{escape, format};
 
@@ -153,9 +151,9 @@ fn collect_in(
     let machine = process::host_name();
     let collecting = collect::Context {
         repository,
-        monitor: &progress,
+        monitor: &*progress,
         interrupt,
-        clock: &SystemClock,
+        clock: context.clock,
         machine: &machine,
     };
     let options = CollectOptions {
@@ -178,7 +176,7 @@ fn collect_in(
         Err(CollectError::Replaced) => {
             // Only a restorer can tell whether the data is back: it may be in a pack that is not indexed.
             repository.keyring().need(Role::Restorer, "deleting the snapshots that `repair` has replaced")?;
-            repair_index(repository, &progress, interrupt, false, SystemClock.now())?;
+            repair_index(repository, &*progress, interrupt, false, context.clock.now())?;
             versions::settle(context, repository, false)?;
             let away = repository.client().away();
             if !away.is_empty() {
@@ -188,7 +186,7 @@ fn collect_in(
         }
         report => report?,
     };
-    let expired = log::expire(repository, args.dry_run, &args.assumed, SystemClock.now())?;
+    let expired = log::expire(repository, args.dry_run, &args.assumed, context.clock.now())?;
     report.log_files_deleted = expired.len() as u64;
     report.log_bytes_freed = expired.iter().map(|meta| meta.size).sum();
     progress.finish();

@@ -5,7 +5,7 @@ mod show;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::base::time::{Clock as _, Timestamp};
+use crate::base::time::Timestamp;
 use crate::cli::commands::recover::show::{Ending, Report};
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -18,12 +18,10 @@ use crate::maintain::recover::plan::Plan;
 use crate::maintain::recover::proof::Proof;
 use crate::maintain::recover::survey::{Opener as _, Survey, Unopened};
 use crate::maintain::recover::{RecoverError, Request};
-
 use crate::repo::open::stores::{Expect, connect};
 use crate::store::client::Client;
 use crate::store::past::at;
 use crate::store::vault::is_locked_kind;
-use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
 
 /// For those who took this command for the one that gets data out of the repository.
@@ -98,9 +96,9 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let request =
         Request { as_of, restores_keys: args.keys, pinned: stranger.pin_for(&history.places[0].client) };
     let progress = context.output.progress();
-    let working = lock::Context { monitor: &progress, interrupt: context.interrupt()? };
+    let working = lock::Context { monitor: &*progress, interrupt: context.interrupt()? };
     let (survey, unopened) = Survey::take(history, &request, &stranger, &working)?;
-    let plan = Plan::make(survey, &request, SystemClock.now(), &working)?;
+    let plan = Plan::make(survey, &request, context.clock.now(), &working)?;
     let mut report = Report {
         plan: &plan,
         as_of,
@@ -239,7 +237,7 @@ fn lock_again(context: &Context, place: &Place, done: &Recovered, working: &lock
     let Some(policy) = place.policy() else { return };
     let keys: Vec<_> = done.keys.iter().filter(|key| is_locked_kind(key)).cloned().collect();
     let mut ledger = lock::ledger::Ledger::default();
-    let plan = extend::plan(place, &policy, &keys, &mut ledger, SystemClock.now(), working);
+    let plan = extend::plan(place, &policy, &keys, &mut ledger, context.clock.now(), working);
     match plan.and_then(|plan| extend::execute(place, &plan, &mut ledger, working)) {
         Ok(done) => locks::report_failures(context, &place.title(), &done.troubles),
         Err(error) => context.output.warning(Failure::from(&error).message()),
@@ -259,7 +257,7 @@ fn finish(
     repository.keyring().need(Role::Maintainer, "bringing snapshots back")?;
     if !plan.revival.is_empty() {
         let _only_writer = opening::lock_epochs(&repository)?;
-        plan.revival.sign(&repository, SystemClock.now())?;
+        plan.revival.sign(&repository, context.clock.now())?;
         repository = stranger.open(client.clone())?;
     }
     for slot in plan.renew_slots(&repository)? {
@@ -271,7 +269,7 @@ fn finish(
         remains::warn(context, plan, &repository, clean)?;
     }
     let indexed = repository.load_index()?;
-    let proof = Proof::of(plan, &indexed, SystemClock.now(), working)?;
+    let proof = Proof::of(plan, &indexed, context.clock.now(), working)?;
     if proof.report.known != *indexed.damage() {
         browsing::remember_damage(context, &indexed, &proof.report.known);
     }

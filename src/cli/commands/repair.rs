@@ -13,7 +13,6 @@ use std::collections::BTreeSet;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::commands::check::{self, show::next_step};
 use crate::cli::commands::repair::snapshots::Damaged;
 use crate::cli::context::Context;
@@ -28,7 +27,6 @@ use crate::repo::open::Repository;
 use crate::repo::remedy::Remedy;
 use crate::repo::validity::epoch_store::EpochError;
 use crate::store::key::Key;
-use crate::sys::clock::SystemClock;
 use crate::sys::process;
 use crate::text::{escape, format};
 
@@ -155,7 +153,7 @@ fn mend(
     let mut sides = sides::repair(args, context, repository, plan)?;
     let progress = context.output.progress();
     let mut report =
-        repair_index(repository, &progress, context.interrupt()?, args.dry_run, SystemClock.now())?;
+        repair_index(repository, &*progress, context.interrupt()?, args.dry_run, context.clock.now())?;
     progress.finish();
     report.objects_mended.append(&mut restored);
     if report.packs_indexed > 0 && !args.dry_run && !args.quick && sides.refusal.is_none() {
@@ -225,7 +223,7 @@ fn replace_epoch(args: &Args, context: &Context, repository: &Repository) -> Res
     let Some(EpochError::Damaged { key, .. }) = restart::damage(repository)? else { return Ok(()) };
     if args.dry_run || !args.epochs {
         let mut report = RepairReport::default();
-        repair_small(repository, &mut report, args.dry_run, SystemClock.now())?;
+        repair_small(repository, &mut report, args.dry_run, context.clock.now())?;
         if !context.output.json {
             show::done(context, &report, &copies::Copies::default(), args.dry_run)?;
         }
@@ -234,7 +232,7 @@ fn replace_epoch(args: &Args, context: &Context, repository: &Repository) -> Res
     }
     replicas::demand_all(repository.client())?;
     let _lock = opening::lock_epochs(repository)?;
-    restart::restart(repository, &process::host_name(), SystemClock.now())?;
+    restart::restart(repository, &process::host_name(), context.clock.now())?;
     context.output.warning(&format!(
         "a new record replaces {key}; if you ever removed a key, make sure that `lifeboat key list` does not \
          show it, forget what it has signed since, and run `lifeboat key rotate`"

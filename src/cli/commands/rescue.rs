@@ -14,7 +14,6 @@ use std::path::{Path, PathBuf};
 
 use crate::base::moment;
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::commands::bootstrap;
 use crate::cli::commands::drill::finish;
 use crate::cli::commands::rescue::ask::Asked;
@@ -32,7 +31,6 @@ use crate::repo::read::IndexedRepository;
 use crate::rescue::disks::mapping;
 use crate::rescue::state::{Rescue, unfinished};
 use crate::settings::values::parse_size;
-use crate::sys::clock::SystemClock;
 use crate::sys::file::absolute;
 use crate::text::{escape, format};
 
@@ -174,7 +172,7 @@ fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
     let is_new = begun.is_none();
     let mut rescue = begun.unwrap_or_else(|| hosts::begin(&asked));
     if let Some(text) = &args.before {
-        rescue.before = Some(moment::parse(text, SystemClock.now()).map_err(Failure::usage)?.last);
+        rescue.before = Some(moment::parse(text, context.clock.now()).map_err(Failure::usage)?.last);
     }
     let began = format::timestamp(rescue.began);
     if !is_new && rescue.disks.is_empty() {
@@ -206,7 +204,7 @@ fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
         return Ok(None);
     };
     drill.rehearsals.iter_mut().for_each(|job| advice::annotate(job, &asked.snapshot_list));
-    drill.conclude(&operator(None), SystemClock.now());
+    drill.conclude(&operator(None), context.clock.now());
     finish::keep(&mut drill, indexed.repository(), &state_dir, context)?;
     rescue.remove(&state_dir)?;
     if is_configured && asked.target == Path::new("/") {

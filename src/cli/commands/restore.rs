@@ -338,7 +338,7 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
         trust: Trust::of(indexed.repository(), &snapshot, consent),
         typed_excludes: &args.selection.exclude,
     };
-    let mut planned = plan(&source, &origin, &options, guards, &progress, interrupt)?;
+    let mut planned = plan(&source, &origin, &options, guards, &*progress, interrupt)?;
     if !planned.idle_excludes().is_empty() {
         context.output.warn(&idle_excludes(planned.idle_excludes()));
     }
@@ -349,11 +349,12 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
         return Ok(Outcome::Done);
     }
     newer::confirm(args, context, &planned)?;
-    if let Some(waiting) = warm_up::run(&args.cold, context, &source, &mut planned, (&progress, interrupt))? {
+    if let Some(waiting) = warm_up::run(&args.cold, context, &source, &mut planned, (&*progress, interrupt))?
+    {
         progress.finish();
         return Ok(waiting);
     }
-    let result = execute(&source, &planned, &options, &progress, interrupt);
+    let result = execute(&source, &planned, &options, &*progress, interrupt);
     progress.finish();
     remember_met(context, &indexed);
     let summary = result?;

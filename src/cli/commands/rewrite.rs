@@ -118,7 +118,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let chosen = select(context, repository, &args.snapshots, &FilterArgs::default())?.snapshots;
     refuse_protected(repository, &chosen)?;
     let all = SnapshotList::read(repository.client(), repository.keyring())?.snapshots;
-    let remaking = remake::Context::of(&reading, &SystemClock);
+    let remaking = remake::Context::of(&reading, context.clock);
     let changes = Changes { exclude: args.exclude.clone(), tag: args.tag.clone(), untag: args.untag.clone() };
     let mut rewriter = Rewriter::new(&reading, &all, changes, &remaking)?;
     let mut rows = Vec::new();

@@ -16,7 +16,6 @@ use std::time::Duration;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Interrupt;
-use crate::base::time::Clock as _;
 use crate::cli::commands::schedule::place::Place;
 use crate::cli::commands::schedule::tasks::{plain, tasks};
 use crate::cli::context::{Context, RepositoryChoice};
@@ -33,10 +32,10 @@ use crate::repo::open::stores::{ConnectError, Expect, connect};
 use crate::schedule::files::{Scheduler, Task, WATCH};
 use crate::schedule::later::{POWER, is_metered, is_on_battery};
 use crate::settings;
+use crate::settings::environment;
 use crate::settings::model::JobSettings;
 use crate::store::directory_of;
 use crate::store::error::StoreError;
-use crate::sys::clock::SystemClock;
 use crate::sys::error::SysError;
 use crate::text::escape;
 use crate::text::table::{Shrink, Table};
@@ -325,7 +324,7 @@ fn run_task(name: &str, context: &Context) -> CommandResult {
     {
         return postpone(&task, &why, context);
     }
-    let program = std::env::current_exe().map_err(|error| SysError::new("find", *b"lifeboat", error))?;
+    let program = environment::own_program()?;
     let mut command = process::Command::new(&program);
     command.args(&task.words);
     if let Some(path) = settings::locate(context.global.config.as_deref(), &context.environment) {
@@ -338,7 +337,7 @@ fn run_task(name: &str, context: &Context) -> CommandResult {
 /// Exits with "not now", or reports a failure if the job's last backup is too old.
 fn postpone(task: &Task, why: &str, context: &Context) -> CommandResult {
     if let Some(job) = task.job() {
-        let now = SystemClock.now();
+        let now = context.clock.now();
         let record = Records::open(&context.state_dir()?).expected("backup", job, now)?;
         let age_seconds = now.seconds - record.done_at().unwrap_or(record.known_since).seconds;
         let limit = context.settings()?.job[job].overdue_after();

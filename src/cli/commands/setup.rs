@@ -26,8 +26,6 @@ use std::path::{Path, PathBuf};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
-use crate::base::time::Clock as _;
-use crate::cli::asking::answer;
 use crate::cli::choosing::own_host;
 use crate::cli::commands::backup::excludes::ExcludeArgs;
 use crate::cli::commands::bootstrap::destination;
@@ -45,7 +43,6 @@ use crate::cli::{health, opening, stating};
 use crate::repo::snapshot::session::Session;
 use crate::settings::global::GlobalArgs;
 use crate::settings::retention::RetentionSettings;
-use crate::sys::clock::SystemClock;
 use crate::sys::terminal;
 use crate::text::escape;
 
@@ -242,7 +239,7 @@ fn expect_writable(context: &Context) -> Result<(), Failure> {
     for choice in choices {
         let repository = opening::chosen(context, &choice, context.local_paths()?, Role::Writer)?;
         stating::note_exposure(context, &choice, &repository);
-        let begun = Session::begin(repository.client(), repository.keyring(), &host, SystemClock.now());
+        let begun = Session::begin(repository.client(), repository.keyring(), &host, context.clock.now());
         begun
             .map_err(|error| {
                 Failure::of(error.kind(), &error).context("cannot write backups to the repository")
@@ -255,7 +252,7 @@ fn expect_writable(context: &Context) -> Result<(), Failure> {
 /// A copy of `context` with the configuration at `path`, read again; empty if there is none yet.
 fn at(path: &Path, context: &Context) -> Context {
     let config = Some(if path.exists() { path.to_owned() } else { "/dev/null".into() });
-    Context::new(GlobalArgs { config, ..context.global.clone() }, context.environment.clone())
+    context.with(GlobalArgs { config, ..context.global.clone() })
 }
 
 /// Shows the planned steps, and asks for consent.
@@ -295,7 +292,7 @@ fn is_agreed(
     if args.yes {
         return Ok(true);
     }
-    let typed = answer("\nGo ahead? [y/N] ", "--yes goes ahead without asking")?;
+    let typed = context.output.answer("\nGo ahead? [y/N] ", "--yes goes ahead without asking")?;
     Ok(["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()))
 }
 

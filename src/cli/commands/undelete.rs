@@ -5,7 +5,6 @@ use serde::Serialize;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
@@ -13,7 +12,6 @@ use crate::repo::keys::revoke;
 use crate::repo::snapshot::{self, Snapshot};
 use crate::repo::validity::forget::{DecisionKind, decide};
 use crate::repo::validity::visible::{Return, Visibility};
-use crate::sys::clock::SystemClock;
 use crate::sys::process;
 use crate::text::format;
 use crate::text::table::Table;
@@ -72,10 +70,10 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         }
     }
     let ids: Vec<SnapshotId> = chosen.iter().map(|snapshot| snapshot.id).collect();
-    decide(client, keyring, visibility.decisions.undo(DecisionKind::Forget, &ids), SystemClock.now())?;
+    decide(client, keyring, visibility.decisions.undo(DecisionKind::Forget, &ids), context.clock.now())?;
     if chosen.iter().any(|one| visibility.can_admit(one)) {
         let _lock = opening::lock_epochs(&repository)?;
-        revoke::admit(&repository, &chosen, &process::host_name(), SystemClock.now())?;
+        revoke::admit(&repository, &chosen, &process::host_name(), context.clock.now())?;
     }
     // Check again after storing the decision: only now is it known whether a prune got there first.
     let now = Visibility::read(client, keyring)?;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
-use crate::base::time::{Clock as _, Timestamp};
+use crate::base::time::Timestamp;
 use crate::cli::commands::schedule;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -20,7 +20,6 @@ use crate::notify::event::{Event, Outcome as EventOutcome};
 use crate::notify::model::Rule;
 use crate::notify::notifier::Notifier;
 use crate::settings::values::parse_duration;
-use crate::sys::clock::SystemClock;
 use crate::sys::service::Service;
 use crate::text::escape;
 
@@ -244,7 +243,7 @@ fn show(context: &Context, document: &Document) -> CommandResult {
     if context.output.json {
         return context.output.document(document);
     }
-    let now = SystemClock.now();
+    let now = context.clock.now();
     let missed = document.goals.iter().filter(|goal| goal.is_alarming(now));
     let problems: Vec<Problem> = missed.map(Problem::from).chain(document.schedule.clone()).collect();
     // Cron mails all output, so nothing is printed if all is well.

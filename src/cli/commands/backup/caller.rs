@@ -3,11 +3,11 @@
 use std::cell::RefCell;
 
 use crate::base::monitor::Interrupt;
+use crate::base::monitor::Monitor;
 use crate::cli::commands::backup::{Args, report, task};
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::databases;
 use crate::cli::exit::Failure;
-use crate::cli::progress::Progress;
 use crate::cli::stating::Reached;
 use crate::cli::{disks, locks, opening, replicas};
 use crate::health::record::{Figures, Record, Records};
@@ -45,7 +45,7 @@ impl<'a> CommandLine<'a> {
 
 impl Caller for CommandLine<'_> {
     type Failure = Failure;
-    type Progress = Progress;
+    type Progress = Box<dyn Monitor>;
 
     fn work(&self) -> Result<Work, Failure> {
         task::work(self.args, self.context, self.job)
@@ -73,7 +73,7 @@ impl Caller for CommandLine<'_> {
         self.interrupt
     }
 
-    fn progress(&self) -> Progress {
+    fn progress(&self) -> Self::Progress {
         let replicas = self.choice().map(|choice| choice.replicas).unwrap_or_default();
         let buckets = replicas.iter().filter(|one| one.url.starts_with("s3://")).count();
         let progress = self.context.output.progress();

@@ -14,7 +14,6 @@ use crate::cli::opening;
 use crate::cli::replicas::WithReplicas;
 use crate::settings::model::Job;
 use crate::store::replicas::status::SetState;
-use crate::sys::clock::SystemClock;
 use crate::sys::status_line::Stdout;
 use crate::text::{escape, format};
 
@@ -90,7 +89,7 @@ pub fn dry_run(
     let interrupt = context.interrupt()?;
     let repository = opening::repository(context, job.map(|(_, job)| job), Role::Writer)?;
     let progress = context.output.progress();
-    let engine = BackupContext { monitor: &progress, interrupt, clock: &SystemClock };
+    let engine = BackupContext { monitor: &*progress, interrupt, clock: context.clock };
     let json = context.output.json;
     let mut out = std::io::BufWriter::new(Stdout::lock());
     let mut broken: Option<std::io::Error> = None;

@@ -1,13 +1,13 @@
 //! Finds the lost host whose configuration is wanted.
 
 use crate::base::error_kind::ErrorKind;
-use crate::cli::asking::answer;
 use crate::cli::choosing::own_host;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::published::CONFIGURATION;
 use crate::repo::open::Repository;
 use crate::runbook::library;
+use crate::settings::environment;
 use crate::text::escape::{self, shell};
 use crate::text::format;
 
@@ -44,13 +44,13 @@ pub fn lost(
         let list: String =
             dated.iter().map(|(host, when)| format!("  {}, {when}\n", escape::text(host))).collect();
         let heading = "The repository has these configurations; `rescue` restores every host with any";
-        match answer(&format!("{heading}:\n{list}Which one is for this machine? "), "") {
+        match context.output.answer(&format!("{heading}:\n{list}Which one is for this machine? "), "") {
             Ok(typed) if hosts.contains(&typed) => return Ok(Some(typed)),
             Err(failure) if failure.kind() == ErrorKind::Interrupted => return Err(failure),
             _ => {}
         }
     }
-    let words = std::env::args_os().map(|word| shell(&word.to_string_lossy()));
+    let words = environment::typed_words().map(|word| shell(&word));
     let command = words.collect::<Vec<_>>().join(" ");
     let commands = dated.iter().map(|(host, when)| format!("\n  {command} --host {}  # {when}", shell(host)));
     Err(Failure::usage("the repository has the configurations of several hosts")

@@ -7,9 +7,9 @@ use crate::repo::layout::host_for_key;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::SnapshotList;
 use crate::rescue::disks::has_machine;
-use crate::settings::HOOK_FILE;
 use crate::settings::model::Settings;
 use crate::settings::needs::{Purpose, describe, needs};
+use crate::settings::{HOOK_FILE, environment};
 use crate::text::escape::shell;
 
 /// Suggested restore directory, so that files the new machine needs to run are not overwritten.
@@ -33,8 +33,7 @@ pub fn commands(
     let others = all.difference(&hosts).filter(|_| !hosts.is_empty()).map(|host| (*host).to_owned());
     let names: String = hosts.iter().map(|host| format!(" {}", shell(host))).collect();
     // Reuse `argv[0]`, because the program may not be installed.
-    let program =
-        std::env::args_os().next().map_or("lifeboat".into(), |name| name.to_string_lossy().into_owned());
+    let program = environment::typed_words().next().unwrap_or("lifeboat".into());
     let command = format!("{} rescue{names} --target {TARGET}{options}", shell(&program));
     let mut commands = vec![command];
     let is_lost = |one: &&Snapshot| host.is_some_and(|host| host_for_key(host) == host_for_key(&one.host));

@@ -5,7 +5,6 @@ use std::io::ErrorKind;
 use std::time::Instant;
 
 use crate::base::error_kind::chain;
-use crate::base::time::Clock as _;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::wear;
@@ -16,7 +15,6 @@ use crate::maintain::sides::mend::{MendReport, MendRequest, Reach, mend};
 use crate::repo::read::IndexedRepository;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
-use crate::sys::clock::SystemClock;
 use crate::text::format;
 
 /// Failures that are named; the findings list the objects of all.
@@ -30,7 +28,7 @@ pub fn run(
     (reach, until): (Reach, Option<Instant>),
 ) -> Result<MendReport, Failure> {
     let (progress, interrupt) = (context.output.progress(), context.interrupt()?);
-    let report = mend(indexed, &MendRequest { damaged, reach, until, monitor: &progress, interrupt })?;
+    let report = mend(indexed, &MendRequest { damaged, reach, until, monitor: &*progress, interrupt })?;
     progress.finish();
     report.failed.iter().take(NAMED_MAX).for_each(|(key, error)| warn_of_failure(context, key, error));
     if let Some(error) = &report.refusal {
@@ -77,7 +75,7 @@ pub fn after_check(
     if context.interrupt()?.is_set() {
         return Err(CollectError::Interrupted.into());
     }
-    done.update(&mut found.known, SystemClock.now());
+    done.update(&mut found.known, context.clock.now());
     found.mark_mended(&done);
     found.remarks.extend(added(done.sides_added));
     Ok(done)

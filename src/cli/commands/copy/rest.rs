@@ -3,7 +3,6 @@
 use std::collections::HashSet;
 
 use crate::base::error_kind::ErrorKind;
-use crate::base::time::Clock as _;
 use crate::cli::commands::copy::{Args, Row};
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
@@ -13,12 +12,11 @@ use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::{Skipped, SnapshotList};
 use crate::runbook::library;
-use crate::sys::clock::SystemClock;
 
 /// Lets the target judge the hosts of `copied` by their own objectives, and know who is retired.
 pub(super) fn notes(context: &Context, repositories: (&Repository, &Repository), copied: &[Snapshot]) {
     let hosts = copied.iter().map(|snapshot| snapshot.host.as_str()).collect();
-    match members::copy_notes(repositories, &hosts, SystemClock.now()) {
+    match members::copy_notes(repositories, &hosts, context.clock.now()) {
         Ok(true) => {}
         Ok(false) => {
             let text = "not copied: a note about a host, which cannot be read".into();

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::base::ids::SnapshotId;
-use crate::base::time::{Clock as _, Timestamp};
+use crate::base::time::Timestamp;
 use crate::cli::browsing::Opened;
 use crate::cli::choosing::FilterArgs;
 use crate::cli::commands::database::databases_of;
@@ -17,7 +17,6 @@ use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::repo::snapshot::engine::Engine;
 use crate::repo::wal::base::has_window;
-use crate::sys::clock::SystemClock;
 use crate::system::action::CommandLine;
 use crate::text::format;
 use crate::text::table::Table;
@@ -89,7 +88,7 @@ pub fn show(filter: &FilterArgs, opened: &Opened<'_>, context: &Context) -> Comm
             one.name.to_owned(),
             one.engine.to_owned(),
             one.snapshot.short(),
-            format!("{} ago", ago(one.time, SystemClock.now())),
+            format!("{} ago", ago(one.time, context.clock.now())),
             format::size(one.bytes),
             format::count(one.snapshots),
             one.command,

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::time::Clock as _;
 use crate::cli::commands::drill::RunArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
@@ -21,7 +20,6 @@ use crate::rescue::error::RescueError;
 use crate::rescue::jobs::{Job, jobs};
 use crate::rescue::record::{Rehearsal, Verdict};
 use crate::rescue::whole::name_of;
-use crate::sys::clock::SystemClock;
 use crate::system::capture::contribute::BootWishes;
 use crate::text::escape;
 
@@ -40,7 +38,7 @@ pub fn rehearse(
     let limits = Limits { memory_bytes: args.memory, time: args.boot_timeout };
     let mut by_host: BTreeMap<String, Vec<Job<'_>>> = BTreeMap::new();
     let (mut rehearsals, mut passed) = (Vec::new(), Vec::new());
-    for job in jobs(&snapshot_list, &reading(rehearsing.indexed, rehearsing.interrupt), SystemClock.now()) {
+    for job in jobs(&snapshot_list, &reading(rehearsing.indexed, rehearsing.interrupt), context.clock.now()) {
         let (disks, number) = (saved::disks_of(rehearsing, job.newest), rehearsals.len());
         if disks.is_empty() || has_machine(job.newest) {
             by_host.entry(host_of(job.newest)).or_default().push(job);

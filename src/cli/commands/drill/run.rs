@@ -5,7 +5,6 @@ use std::time::Instant;
 
 use crate::base::hex;
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::choosing::follow_renames;
 use crate::cli::choosing::read_named;
 use crate::cli::commands::drill::finish::{begun, keep, record_and_notify};
@@ -41,7 +40,6 @@ use crate::rescue::record::{FILES, Rehearsal, Verdict};
 use crate::rescue::whole::{is_selected, name_of};
 use crate::restore::options::Sample;
 use crate::store::directory_of;
-use crate::sys::clock::SystemClock;
 use crate::sys::file::absolute;
 use crate::sys::process;
 use crate::sys::space::free;
@@ -73,7 +71,7 @@ pub fn run(args: &RunArgs, context: &Context) -> CommandResult {
 
 fn drill(args: &RunArgs, context: &Context, choice: &RepositoryChoice) -> Result<Drill, Failure> {
     context.interrupt()?;
-    let (started, state_dir) = (SystemClock.now(), context.state_dir()?);
+    let (started, state_dir) = (context.clock.now(), context.state_dir()?);
     let repository = opening::able(context, None, Role::Restorer, "restoring files")?;
     let remembering = repository.remembering();
     let snapshot_list =
@@ -108,7 +106,7 @@ fn drill(args: &RunArgs, context: &Context, choice: &RepositoryChoice) -> Result
         ran_by: ran_by.clone(),
         ..begun(id, started, &repository)
     };
-    drill.conclude(args.owner.as_ref().unwrap_or(&ran_by), SystemClock.now());
+    drill.conclude(args.owner.as_ref().unwrap_or(&ran_by), context.clock.now());
     keep(&mut drill, &repository, &state_dir, context)?;
     explain_predecessors(&drill.rehearsals, context);
     Ok(drill)
@@ -166,7 +164,7 @@ fn subjects(
     if let Some(damage) = snapshot_list.damage(|_| true) {
         context.skip(&damage);
     }
-    let now = SystemClock.now();
+    let now = context.clock.now();
     snapshot_list.wrong_dates(now).iter().for_each(|warning| context.output.warn(warning));
     let mut newest = snapshot_list.newest_of_each(now);
     newest.sort_by_key(|snapshot| name_of(snapshot));
@@ -295,9 +293,9 @@ fn rehearse(
         safeguards: &safeguards(choice, context)?,
         sample,
         operator: &people,
-        monitor: &progress,
+        monitor: &*progress,
         interrupt: context.interrupt()?,
-        clock: &SystemClock,
+        clock: context.clock,
         host: &host,
     };
     let (mut rehearsals, has_ended) = if args.tool_less {

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 
 use crate::base::error_kind::ErrorKind;
-use crate::base::time::Clock as _;
 use crate::cli::commands::drill::{Format, ShowArgs, VerifyArgs};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -17,7 +16,6 @@ use crate::drill::saved::{self, RECORD_MAX_BYTES};
 use crate::health::objectives::Objectives;
 use crate::repo::open::pin;
 use crate::rescue::record::Rehearsal;
-use crate::sys::clock::SystemClock;
 use crate::sys::file::read_bounded;
 use crate::system::parse::names::parse_os_release;
 use crate::text::table::{Shrink, Table};
@@ -40,7 +38,7 @@ pub fn objectives(context: &Context, job: Option<&str>) -> Objectives {
 /// Why the rehearsal `one` is due again, if it is. `plan` is the current plan's hash, if known.
 pub fn due_now(context: &Context, drill: &Drill, one: &Rehearsal, plan: Option<&str>) -> Option<String> {
     let every = objectives(context, one.job.as_deref()).drill_every.unwrap_or(EVERY);
-    let (time, tool, system) = (SystemClock.now(), env!("CARGO_PKG_VERSION"), system());
+    let (time, tool, system) = (context.clock.now(), env!("CARGO_PKG_VERSION"), system());
     due(drill, one, &Circumstances { time, every, tool, system: &system, plan })
 }
 

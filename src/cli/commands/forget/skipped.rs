@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::commands::forget::plan::GroupPlan;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
@@ -14,7 +13,6 @@ use crate::cli::notifying::{self, Activity};
 use crate::maintain::retention::groups::Group;
 use crate::notify::event::Outcome;
 use crate::settings::model::{Job, JobSettings};
-use crate::sys::clock::SystemClock;
 use crate::text::escape;
 
 /// Returns false if the job lacks `retention_hosts`, and either skipped a writer or skipped every host.
@@ -61,7 +59,7 @@ pub fn report_clones(
     notifies: bool,
     context: &Context,
 ) -> Result<bool, Failure> {
-    let (prune, now) = (Activity::of_repository("prune", &context.repository(job)?), SystemClock.now());
+    let (prune, now) = (Activity::of_repository("prune", &context.repository(job)?), context.clock.now());
     let mut hosts: BTreeMap<&str, bool> = BTreeMap::new();
     plans.iter().for_each(|plan| *hosts.entry(&plan.group.title).or_default() |= plan.group.has_clones(now));
     for (host, has_clones) in &hosts {

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
-use crate::base::time::Clock as _;
 use crate::cli::commands::host::{AddArgs, login};
 use crate::cli::commands::key::{read_recipients, slot_label};
 use crate::cli::commands::schedule;
@@ -22,7 +21,6 @@ use crate::repo::keys::slots::NewSlot;
 use crate::repo::keys::slots::repeat::{self, Held};
 use crate::repo::open::Repository;
 use crate::store::{check_url, directory_of};
-use crate::sys::clock::SystemClock;
 use crate::sys::file::{absolute, atomic_write, create_private_dir, fitting_name, read_text};
 use crate::text::escape;
 
@@ -41,7 +39,7 @@ pub fn run(args: &AddArgs, context: &Context) -> CommandResult {
     if earlier.as_ref().is_some_and(|earlier| earlier.fingerprint != fingerprint) {
         return Err(in_the_way(&file, "is for another repository"));
     }
-    let (label, created) = (slot_label(None, host)?, SystemClock.now());
+    let (label, created) = (slot_label(None, host)?, context.clock.now());
     let new = NewSlot { role: Role::Writer, label: &label, host, group: args.group.as_deref(), created };
     repository.keyring().contents_for(&new)?;
     let (recipient, identity) = match given {

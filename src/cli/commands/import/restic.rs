@@ -124,7 +124,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let listing = Listing::read(&files)?;
     let chosen = choose(args, &listing)?;
     let progress = context.output.progress();
-    let remaking = remake::Context { monitor: &progress, clock: &SystemClock, threads: parallel::workers(0) };
+    let remaking =
+        remake::Context { monitor: &*progress, clock: &SystemClock, threads: parallel::workers(0) };
 
     let mut importer = Importer::new(&files, &listing.snapshots, target.clone(), &remaking, interrupt)?;
     importer.heals = !args.dry_run && has_losses(&importer, &target)?;

@@ -73,7 +73,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let interrupt = context.interrupt()?;
     let target = opening::able(context, None, Role::Maintainer, "importing snapshots")?;
     let progress = context.output.progress();
-    let remaking = remake::Context { monitor: &progress, clock: &SystemClock, threads: parallel::workers(0) };
+    let remaking =
+        remake::Context { monitor: &*progress, clock: context.clock, threads: parallel::workers(0) };
     let mut was_read = false;
     let open = || -> io::Result<Box<dyn Read>> {
         if std::mem::replace(&mut was_read, true) && written.is_none() {

@@ -3,7 +3,6 @@
 use serde::Serialize;
 
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::commands::key::{
     AddArgs, NewPassphraseArgs, PasswdArgs, RemoveArgs, read_recipients, slot_label,
 };
@@ -25,7 +24,6 @@ use crate::repo::open::check_fingerprint;
 use crate::repo::open::stores::Expect;
 use crate::repo::snapshot;
 use crate::repo::validity::epoch_store;
-use crate::sys::clock::SystemClock;
 use crate::sys::process;
 use crate::text::{escape, format};
 
@@ -50,7 +48,8 @@ pub fn add(args: &AddArgs, context: &Context) -> CommandResult {
     let repository = opening::changing(context, None, Role::Restorer, "adding a key slot")?;
     recipients.extend(args.passphrase.recipient()?);
     let host = args.host.as_deref().unwrap_or(ANY_HOST);
-    let new = NewSlot { role, label: &label, host, group: args.group.as_deref(), created: SystemClock.now() };
+    let new =
+        NewSlot { role, label: &label, host, group: args.group.as_deref(), created: context.clock.now() };
     let mut slots: Vec<Added> = Vec::new();
     for recipient in &recipients {
         let (name, is_new) = repeat::ensure(&repository, recipient, &new, &prompts()).map_err(|error| {
@@ -99,15 +98,15 @@ pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
         let listed = || snapshot::list_all(client, keyring).map_err(Failure::from);
         keys = early::signing_keys(&repository, &names, listed)?;
         let _lock = opening::lock_epochs(&repository)?;
-        for (host, mark) in members::adopt_marks(&repository, &keys.known, SystemClock.now())? {
-            if mark.deed == Deed::Retire || mark.until > Some(SystemClock.now()) {
+        for (host, mark) in members::adopt_marks(&repository, &keys.known, context.clock.now())? {
+            if mark.deed == Deed::Retire || mark.until > Some(context.clock.now()) {
                 let name = escape::shell(&mark.job.map_or(host.clone(), |job| format!("{host}/{job}")));
                 context.output.note(&format!(
                     "this key has silenced {name}, which stays so; to undo that: lifeboat host resume {name}"
                 ));
             }
         }
-        snapshots = revoke(client, keyring, repository.config(), &keys.known, SystemClock.now())?;
+        snapshots = revoke(client, keyring, repository.config(), &keys.known, context.clock.now())?;
     }
     let (mut removed, mut spoiled): (Vec<String>, Vec<Affected>) = (Vec::new(), Vec::new());
     for name in names {

@@ -63,7 +63,7 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
     let (ways, ssh_keys) = ways::gather(&choice, key.passphrase.as_ref(), before.as_ref(), &mut left_out);
     let manifest = Manifest {
         schema: SCHEMA.into(),
-        made: SystemClock.now(),
+        made: context.clock.now(),
         host,
         urls: choice.urls().map(absolute).collect(),
         fingerprint: repository.config().fingerprint().to_string(),

@@ -7,7 +7,6 @@ use crate::base::role::Role;
 use crate::base::saved;
 use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
-use crate::cli::asking::answer;
 use crate::cli::commands::kit::{KeyArgs, SharesArgs};
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
@@ -148,11 +147,11 @@ pub fn of_kit(
         .or_else(|| PassphraseSource::of_environment(&context.environment));
     match (source, sharing) {
         (Some(source), _) => source.read(""),
-        (None, Some(sharing)) => ask_shares(sharing.needed, Vec::new()),
+        (None, Some(sharing)) => ask_shares(sharing.needed, Vec::new(), context),
         (None, None) => {
             let typed = PassphraseSource::Terminal.read("Passphrase of the kit, or a share: ")?;
             match TypedShare::parse(typed.expose()) {
-                Ok(share) => ask_shares(share.needed, vec![share]),
+                Ok(share) => ask_shares(share.needed, vec![share], context),
                 Err(_) => Ok(typed),
             }
         }
@@ -186,10 +185,11 @@ fn why_not(typed: &str, error: &ShareError) -> String {
 }
 
 /// Prompts for each share in turn, asking again after a typo.
-fn ask_shares(needed: u8, mut shares: Vec<TypedShare>) -> Result<SecretText, Failure> {
+fn ask_shares(needed: u8, mut shares: Vec<TypedShare>, context: &Context) -> Result<SecretText, Failure> {
     while shares.len() < usize::from(needed) {
         let prompt = format!("Share {} of {needed}: ", shares.len() + 1);
-        let typed = answer(&prompt, "name a file with one share per line: --shares-file FILE")?;
+        let typed =
+            context.output.answer(&prompt, "name a file with one share per line: --shares-file FILE")?;
         match TypedShare::parse(&typed) {
             Ok(share) if shares.iter().any(|other| other.is_same(&share)) => {
                 prompts().message("This is a share that you have typed already.");

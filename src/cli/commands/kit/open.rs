@@ -58,7 +58,7 @@ pub fn run(args: &OpenArgs, context: &Context) -> CommandResult {
 
 /// The program's directory if it holds a kit, otherwise the default kit directory.
 fn own_dir() -> PathBuf {
-    let program = std::env::current_exe().ok();
+    let program = environment::own_program().ok();
     let beside = program.and_then(|program| Some(program.parent()?.to_owned()));
     beside.filter(|dir| dir.join(MANIFEST).exists()).unwrap_or_else(|| FOLDER.into())
 }
@@ -96,7 +96,7 @@ pub fn at_one_of<T>(
             passphrase_fd: None,
             ..context.global.clone()
         };
-        match work(url, &Context::new(global, context.environment.clone())) {
+        match work(url, &context.with(global)) {
             Err(failure) if matches!(failure.kind(), ErrorKind::Failed | ErrorKind::NoRepository) => {
                 if manifest.urls.len() > 1 {
                     context.output.warn(&escape::lines(failure.message()));

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::commands::lock::AuditArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
@@ -17,7 +16,6 @@ use crate::maintain::lock::references::References;
 use crate::maintain::lock::{self, LockError, Place};
 use crate::repo::census::kept::Kept;
 use crate::repo::census::take;
-use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
 
 /// Maximum number of objects listed by name.
@@ -35,12 +33,12 @@ pub fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> Comm
     let repository =
         opening::able(context, None, Role::Maintainer, "determining which packs a snapshot needs")?;
     let census = take::now(&repository)?;
-    let kept = Kept::of(&census, SystemClock.now());
+    let kept = Kept::of(&census, context.clock.now());
     let indexed = lock::load_index(repository)?;
     let keep_evidence = locks::ages(None, &choice, &places).evidence;
     let question = Question { within, keep_evidence, judge: Some((indexed.repository(), &kept)) };
     let progress = context.output.progress();
-    let locking = lock::Context { monitor: &progress, interrupt };
+    let locking = lock::Context { monitor: &*progress, interrupt };
     let audits: Vec<PlaceAudit> = References::of(
         &indexed,
         ChosenSnapshots::of(&census, &kept, window),
@@ -54,7 +52,7 @@ pub fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> Comm
         (audits.iter().filter(|audit| audit.is_locking), places.len() < choice.urls().count());
     let snapshots = locking.clone().flat_map(|audit| &audit.snapshots);
     // An unlocked object is treated as expiring now.
-    let expiry = |one: &SnapshotCover| one.until.map_or_else(|| SystemClock.now().seconds, |at| at.seconds);
+    let expiry = |one: &SnapshotCover| one.until.map_or_else(|| context.clock.now().seconds, |at| at.seconds);
     activity.figures.lock_expiry = snapshots.map(expiry).min();
     let is_met = locking.clone().next().is_some() && locking.clone().all(PlaceAudit::is_met);
     audits.iter().for_each(|audit| activity.found.push_str(&shortfall(audit, within)));
@@ -99,7 +97,7 @@ fn audit_one(
     references: &References,
     locking: &lock::Context<'_>,
 ) -> Result<PlaceAudit, LockError> {
-    let now = SystemClock.now();
+    let now = context.clock.now();
     let mut ledger = locks::ledger(context, place);
     let audit = audit::audit(place, references, question, &mut ledger, now, locking)?;
     let _ = ledger.save(now);

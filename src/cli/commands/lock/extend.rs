@@ -8,7 +8,6 @@ use serde::Serialize;
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::{PackName, SnapshotId};
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::commands::lock::ExtendArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
@@ -26,7 +25,6 @@ use crate::repo::snapshot::parse_key;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 use crate::store::vault::LockPolicy;
-use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
 
 #[derive(Serialize)]
@@ -57,10 +55,10 @@ pub fn run(args: &ExtendArgs, context: &Context, found: &mut String) -> CommandR
     let census = (repository.keyring().role() >= Role::Maintainer).then(|| take::now(&repository));
     let failed = census.as_ref().and_then(|census| census.as_ref().err());
     let failed = failed.map(|error| ObjectFailure::new(ObjectKind::Snapshot.prefix(), chain(error)));
-    let census = census.and_then(Result::ok).map(|census| (Kept::of(&census, SystemClock.now()), census));
+    let census = census.and_then(Result::ok).map(|census| (Kept::of(&census, context.clock.now()), census));
     let indexed = lock::load_index(repository)?;
     let progress = context.output.progress();
-    let renewing = lock::Context { monitor: &progress, interrupt };
+    let renewing = lock::Context { monitor: &*progress, interrupt };
     let chosen =
         census.as_ref().filter(|_| !args.all).map(|(kept, census)| ChosenSnapshots::of(census, kept, window));
     let (mut wanted, mut unreadable) = wanted(&indexed, chosen, &renewing)?;
@@ -143,7 +141,7 @@ fn renew(
     wanted: &Wanted<'_>,
     renewing: &lock::Context<'_>,
 ) -> Result<Row, LockError> {
-    let now = SystemClock.now();
+    let now = context.clock.now();
     let mut ledger = locks::ledger(context, place);
     let mut keys = scope::common(place)?;
     keys.extend(scope::records(place, wanted.keep_evidence, now)?);

@@ -4,7 +4,6 @@ use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::commands::lock::SweepArgs;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -19,7 +18,6 @@ use crate::maintain::recover::survey::Survey;
 use crate::maintain::recover::sweep::{self, Ages, SweepPlan, Swept};
 use crate::repo::census::clearance::Revoked;
 use crate::repo::census::take;
-use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
 
 #[derive(Serialize)]
@@ -75,7 +73,7 @@ fn sweep_all(
         .map_err(|_| refusal("a snapshot is lost or unreadable"))?;
     let ages = Ages { hidden: args.older_than, evidence: locks::ages(None, choice, &places).evidence };
     let progress = context.output.progress();
-    let working = lock::Context { monitor: &progress, interrupt: context.interrupt()? };
+    let working = lock::Context { monitor: &*progress, interrupt: context.interrupt()? };
     let stranger = Stranger::with_key_of(context, choice, &repository)?;
     let request =
         Request { pinned: Some(repository.config().fingerprint().to_string()), ..Request::default() };
@@ -85,7 +83,7 @@ fn sweep_all(
         return Err(refusal(&format!("another repository was here before, with fingerprint {earlier}"))
             .hint("`lifeboat recover` can bring it back; if it is not needed, add --earlier-repositories"));
     }
-    let plans = sweep::plan((&survey, opened), ages, SystemClock.now(), &working)?;
+    let plans = sweep::plan((&survey, opened), ages, context.clock.now(), &working)?;
     if let Some(key) = plans.iter().flat_map(SweepPlan::lost).next() {
         return Err(refusal(&format!("{key} was deleted or overwritten, and may be needed")));
     }

@@ -19,7 +19,6 @@ use crate::plan::explain::{estimate, verdict};
 use crate::plan::forecast::State;
 use crate::plan::{explain, saved};
 use crate::repo::open::prefetch::Purpose;
-use crate::sys::clock::SystemClock;
 use crate::system::action::task::Cause;
 use crate::text::{escape, format};
 
@@ -73,12 +72,12 @@ fn execute(
         state_dir: &state_dir,
         safeguards: &safeguards,
         operator: &people,
-        monitor: &progress,
+        monitor: &*progress,
         interrupt,
-        clock: &SystemClock,
+        clock: context.clock,
         host: &host,
     };
-    let record = args.cold.warming(&choice, &progress, interrupt, |warming| apply(&run_context, warming))?;
+    let record = args.cold.warming(&choice, &*progress, interrupt, |warming| apply(&run_context, warming))?;
     progress.finish();
     warn(&record, context);
     if record.outcome != RunOutcome::Done {

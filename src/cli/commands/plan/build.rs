@@ -4,7 +4,6 @@ use std::path::Path;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::commands::plan::BuildArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -20,7 +19,6 @@ use crate::plan::file::model::PlanFile;
 use crate::plan::saved;
 use crate::repo::open::prefetch::Purpose;
 use crate::schema::mistake;
-use crate::sys::clock::SystemClock;
 use crate::sys::file::read_text;
 use crate::text::{escape, format};
 
@@ -85,8 +83,8 @@ fn made(source: &str, file: &PlanFile, context: &Context) -> Result<Plan, Failur
         safeguards: &guarding::safeguards(&context.repository(None)?, context)?,
         state_dir: &state_dir,
         history: &past,
-        now: SystemClock.now(),
-        monitor: &progress,
+        now: context.clock.now(),
+        monitor: &*progress,
         interrupt,
     };
     let plan = build(&build_context)?;

@@ -82,7 +82,7 @@ impl Operator for People {
             escape::text(&disk.device),
         );
         for _ in 0..TRIES {
-            match terminal::read_answer(&prompt) {
+            match self.output.console.ask(&prompt) {
                 Ok(typed) if disk.is_named(&typed) => return true,
                 Ok(_) => self.output.warn("the name does not match; nothing was overwritten"),
                 Err(_) => return false,
@@ -100,7 +100,7 @@ impl Operator for People {
              confirm: "
         );
         for _ in 0..TRIES {
-            match terminal::read_answer(&prompt) {
+            match self.output.console.ask(&prompt) {
                 Ok(typed) if typed.trim() == machine => return true,
                 Ok(_) => self.output.warn("the name does not match; nothing was changed"),
                 Err(_) => return false,

@@ -68,7 +68,7 @@ fn equalise(
         repository,
         Depth::Metadata,
         is_dry_run,
-        (&context.output.progress(), context.interrupt()?),
+        (&*context.output.progress(), context.interrupt()?),
         &mut keep,
     )?
     .repaired;
@@ -87,7 +87,7 @@ fn equalise(
         return Ok(());
     }
     let (progress, interrupt) = (context.output.progress(), context.interrupt()?);
-    let filling = FillContext { vouching: spare::VOUCHING, monitor: &progress, interrupt, until: None };
+    let filling = FillContext { vouching: spare::VOUCHING, monitor: &*progress, interrupt, until: None };
     let filled = client.with_replicas(|set| set.sync(&which, &missing, &filling)).unwrap_or_default();
     progress.finish();
     filled.iter().flat_map(|one| &one.failures).for_each(|failure| context.output.warning(failure));

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::time::Clock as _;
 use crate::cli::browsing::remember_damage;
 use crate::cli::commands::check::mending;
 use crate::cli::commands::repair::Args;
@@ -13,7 +12,6 @@ use crate::maintain::collect::error::CollectError;
 use crate::maintain::sides::mend::{MendReport, Reach};
 use crate::repo::open::Repository;
 use crate::store::key::Key;
-use crate::sys::clock::SystemClock;
 
 /// Mends the objects of `plan`, and as many others as `args` ask for.
 pub fn repair(
@@ -49,7 +47,7 @@ pub fn run(
     let indexed = repository.clone().load_index()?;
     let done = mending::run(context, &indexed, damaged, (reach, None))?;
     let mut known = indexed.damage().clone();
-    done.update(&mut known, SystemClock.now());
+    done.update(&mut known, context.clock.now());
     if known != *indexed.damage() {
         remember_damage(context, &indexed, &known);
     }

@@ -4,8 +4,7 @@ use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
-use crate::base::monitor::{Event, Monitor as _};
-use crate::base::time::Clock as _;
+use crate::base::monitor::Event;
 use crate::browse::reading::Reading;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
@@ -18,7 +17,6 @@ use crate::repo::open::Repository;
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::{SnapshotList, describe};
-use crate::sys::clock::SystemClock;
 use crate::sys::parallel;
 use crate::text::{escape, format};
 
@@ -52,7 +50,7 @@ pub fn repair(
     found: &mut Vec<Damaged>,
 ) -> Result<(), Failure> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    let protected = protections::read(repository, SystemClock.now())?;
+    let protected = protections::read(repository, context.clock.now())?;
     let unless_protected = |snapshot: SnapshotId, remedy: Remedy| {
         if protected.contains_key(&snapshot) { Remedy::Release { snapshot } } else { remedy }
     };
@@ -69,9 +67,9 @@ pub fn repair(
     }));
     let indexed = repository.clone().load_index()?;
     let progress = context.output.progress();
-    let (monitor, interrupt, threads) = (&progress, context.interrupt()?, parallel::workers(0));
+    let (monitor, interrupt, threads) = (&*progress, context.interrupt()?, parallel::workers(0));
     let reading = Reading { repository: &indexed, monitor, interrupt, threads };
-    let remaking = remake::Context::of(&reading, &SystemClock);
+    let remaking = remake::Context::of(&reading, context.clock);
     let mut salvager = Salvager::new(&reading, &snapshots, &remaking);
     progress.event(Event::Stage("looking for lost data"));
     for old in &snapshots {

@@ -134,7 +134,7 @@ pub fn compare_and_clear(
 ) -> Result<(Comparison, Option<Clearance>), Failure> {
     replicas::set_of(client)?;
     let interrupt = context.interrupt()?;
-    let mut compared = heal::compare(client, depth, &context.output.progress(), interrupt)?;
+    let mut compared = heal::compare(client, depth, &*context.output.progress(), interrupt)?;
     let extra = compared.extra();
     let mut needs = Needs::without_key(&extra);
     if !needs.with(Need::Unknown).is_empty() {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use crate::base::error_kind::{ErrorKind, chain};
-use crate::base::monitor::{Event, Monitor as _};
+use crate::base::monitor::Event;
 use crate::base::role::Role;
 use crate::cli::commands::replica::{SyncArgs, status};
 use crate::cli::context::{Context, RepositoryChoice};
@@ -82,7 +82,7 @@ pub(super) fn run_with(
             &repository,
             Depth::Contents,
             false,
-            (&context.output.progress(), context.interrupt()?),
+            (&*context.output.progress(), context.interrupt()?),
             &mut |_, _| true,
         )?
     } else {
@@ -150,7 +150,7 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
     let interrupt = context.interrupt()?;
     let progress = context.output.progress();
     progress.event(Event::Stage("copying"));
-    let filling = FillContext { vouching: spare::VOUCHING, monitor: &progress, interrupt, until: None };
+    let filling = FillContext { vouching: spare::VOUCHING, monitor: &*progress, interrupt, until: None };
     let filled = client.with_replicas(|set| set.sync(&which, &also, &filling));
     progress.finish();
     let synced = |((at, deleted), filled): ((usize, u64), Filled)| Synced {

@@ -6,7 +6,6 @@ use std::path::{Component, Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::moment;
-use crate::base::time::Clock as _;
 use crate::base::time::Timestamp;
 use crate::cli::choosing::{follow_renames, own_host, read_named};
 use crate::cli::commands::rescue::Args;
@@ -27,9 +26,7 @@ use crate::rescue::context::root_of;
 use crate::rescue::error::RescueError;
 use crate::rescue::state::Rescue;
 use crate::rescue::whole::{is_selected, name_of};
-use crate::sys::clock::SystemClock;
 use crate::sys::file::absolute;
-use crate::sys::terminal;
 use crate::text::escape;
 use crate::text::format;
 
@@ -52,7 +49,7 @@ pub fn ask(
     context: &Context,
     repository: &Repository,
 ) -> Result<Asked, Failure> {
-    let now = SystemClock.now();
+    let now = context.clock.now();
     let named = begun.map_or(&args.names, |rescue| &rescue.names);
     let mut snapshot_list = read_named(repository, named)?;
     if let Some(damage) = snapshot_list.damage(|_| true) {
@@ -102,7 +99,7 @@ pub fn ask(
     }
     let mut names = args.names.clone();
     if names.is_empty() && there.len() > 1 && args.target.is_none() && args.to_disk.is_empty() {
-        names = which(&there);
+        names = which(&there, context);
     }
     let unknown = names.iter().find(|name| !newest.iter().any(|one| is_selected(name, one)));
     if let Some(name) = unknown {
@@ -112,7 +109,7 @@ pub fn ask(
     }
     let target = match &args.target {
         Some(target) => absolute(target),
-        None if args.to_disk.is_empty() => place()?,
+        None if args.to_disk.is_empty() => place(context)?,
         None => BARE_METAL_ROOT.into(),
     };
     root_of(&target)?;
@@ -222,16 +219,16 @@ fn missing_of(
 }
 
 /// Asks which hosts are lost; all if the answer is empty.
-fn which(there: &BTreeSet<String>) -> Vec<String> {
+fn which(there: &BTreeSet<String>, context: &Context) -> Vec<String> {
     let hosts = there.iter().map(|host| escape::text(host)).collect::<Vec<_>>().join(", ");
     let prompt = format!("There are backups of {hosts}.\nWhich hosts are lost (Enter: all of them)? ");
-    let typed = terminal::read_answer(&prompt).unwrap_or_default();
+    let typed = context.output.console.ask(&prompt).unwrap_or_default();
     typed.split([' ', ',']).filter(|word| !word.is_empty()).map(str::to_owned).collect()
 }
 
-fn place() -> Result<PathBuf, Failure> {
+fn place(context: &Context) -> Result<PathBuf, Failure> {
     let prompt = "Where to? A directory, or / to turn this running system into the lost one: ";
-    match terminal::read_answer(prompt) {
+    match context.output.console.ask(prompt) {
         Ok(typed) if !typed.trim().is_empty() => Ok(absolute(Path::new(typed.trim()))),
         _ => Err(Failure::usage("say where to restore, with --target").hint(
             "--target DIR takes an empty directory or a mounted disk; --target / is this running system; \

@@ -1,6 +1,5 @@
 //! Damaged snapshots: a rescue falls back to older snapshots and notes this in its record.
 
-use crate::base::time::Clock as _;
 use crate::browse::choosing::leave_unreadable;
 use crate::cli::commands::rescue::ask::Asked;
 use crate::cli::context::Context;
@@ -13,7 +12,6 @@ use crate::repo::snapshot::choose::describe;
 use crate::rescue::host::Host;
 use crate::rescue::record::{FILES, Rehearsal, Verdict};
 use crate::rescue::whole::{is_selected, of_nothing};
-use crate::sys::clock::SystemClock;
 
 /// A snapshot that cannot be restored, with the reason.
 pub type Damaged = (Snapshot, String);
@@ -25,7 +23,7 @@ pub fn leave(
     indexed: &IndexedRepository,
 ) -> Result<Vec<Damaged>, Failure> {
     let reading = reading(indexed, context.interrupt()?);
-    let mut damaged = leave_unreadable(&reading, &mut asked.snapshot_list, SystemClock.now())?;
+    let mut damaged = leave_unreadable(&reading, &mut asked.snapshot_list, context.clock.now())?;
     damaged
         .retain(|(one, _)| asked.names.is_empty() || asked.names.iter().any(|name| is_selected(name, one)));
     for (one, why) in &damaged {

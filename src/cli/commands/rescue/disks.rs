@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use crate::base::error_kind::ErrorKind;
-use crate::base::time::Clock as _;
 use crate::cli::commands::rescue::ask::Asked;
 use crate::cli::commands::rescue::{Args, damaged, hosts, show};
 use crate::cli::context::Context;
@@ -19,7 +18,6 @@ use crate::rescue::disks::run::{End, execute};
 use crate::rescue::disks::{Original, mapping};
 use crate::rescue::error::RescueError;
 use crate::rescue::state::Rescue;
-use crate::sys::clock::SystemClock;
 use crate::system::action::Place;
 use crate::text::{escape, format};
 
@@ -80,7 +78,7 @@ pub fn rebuild(
         End::Failed(why) => return Err(Failure::new(ErrorKind::Failed, why).hint(again)),
         End::Waiting(why) => return Err(Failure::new(ErrorKind::Waiting, why).hint(again)),
     }
-    let all_seconds = SystemClock.now().seconds.saturating_sub(rescue.began.seconds) as f64;
+    let all_seconds = context.clock.now().seconds.saturating_sub(rescue.began.seconds) as f64;
     all[0].jobs.iter_mut().for_each(|job| job.rto_seconds = job.rto_seconds.max(all_seconds));
     Ok(Some(hosts::record(rescue, all, context, indexed)))
 }

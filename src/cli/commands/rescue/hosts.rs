@@ -64,9 +64,9 @@ pub fn within<T>(
         safeguards: &safeguards(&context.repository(None)?, context)?,
         sample: None,
         operator: &people,
-        monitor: &progress,
+        monitor: &*progress,
         interrupt: context.interrupt()?,
-        clock: &SystemClock,
+        clock: context.clock,
         host: &host,
     });
     progress.finish();
@@ -139,7 +139,7 @@ pub fn by_host<'a>(
     indexed: &IndexedRepository,
 ) -> Result<BTreeMap<String, Vec<Job<'a>>>, Failure> {
     let mut by_host: BTreeMap<String, Vec<Job<'_>>> = BTreeMap::new();
-    for job in jobs(&asked.snapshot_list, &reading(indexed, context.interrupt()?), SystemClock.now()) {
+    for job in jobs(&asked.snapshot_list, &reading(indexed, context.interrupt()?), context.clock.now()) {
         if asked.names.is_empty() || asked.names.iter().any(|name| is_selected(name, job.newest)) {
             by_host.entry(host_of(job.newest)).or_default().push(job);
         }
@@ -266,10 +266,10 @@ pub fn execute(
             return Err(waits(plan));
         }
         rescue.has_loaded(&loads.unwrap_or_default(), &state_dir)?;
-        used::end(&host.jobs, SystemClock.now(), &state_dir)?;
+        used::end(&host.jobs, context.clock.now(), &state_dir)?;
         is_begun = true;
         if !is_new {
-            let all_seconds = SystemClock.now().seconds.saturating_sub(rescue.began.seconds) as f64;
+            let all_seconds = context.clock.now().seconds.saturating_sub(rescue.began.seconds) as f64;
             host.jobs.iter_mut().for_each(|job| job.rto_seconds = job.rto_seconds.max(all_seconds));
         }
     }

@@ -65,7 +65,7 @@ pub fn run(
         confirm(args, context, &target, to)?;
     }
     let progress = context.output.progress();
-    let watch = Watch { monitor: &progress, interrupt: reading.interrupt };
+    let watch = Watch { monitor: &*progress, interrupt: reading.interrupt };
     let differences = target.compare(watch).map_err(failure)?;
     let mut lost = Lost::default();
     if !args.dry_run {

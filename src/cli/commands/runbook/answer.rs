@@ -124,7 +124,7 @@ pub fn abort(args: &AbortArgs, context: &Context) -> CommandResult {
     // If no other process is executing the run, end it directly.
     match Journal::open(&runs.journal(&run)) {
         Ok((mut journal, _)) => {
-            let now = SystemClock.now();
+            let now = context.clock.now();
             let (why, by) = (answer.note.clone(), Some(answer.by.clone()));
             let records = [
                 Record::Answered { answer: answer.clone() },
@@ -150,7 +150,7 @@ pub fn abort(args: &AbortArgs, context: &Context) -> CommandResult {
 /// Copies the journal to the repository, and releases the claim on the runbook there.
 fn settle_evidence(context: &Context, runs: &Runs, run: &str, read: &Read) {
     let Ok(Some(archive)) = archive(context, Role::Maintainer) else { return };
-    let now = SystemClock.now();
+    let now = context.clock.now();
     let mut journal_sync = crate::runbook::evidence::JournalSync::new(
         archive.clone(),
         run,

@@ -1,7 +1,6 @@
 //! A run's use of the repository, which stores its evidence and the claims on runbooks.
 
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::{notifying, opening};
@@ -10,7 +9,6 @@ use crate::runbook::error::RunbookError;
 use crate::runbook::evidence::Archive;
 use crate::runbook::record::{Header, Record};
 use crate::runbook::runs::Runs;
-use crate::sys::clock::SystemClock;
 use crate::sys::file::{absolute, atomic_write, read_bounded};
 use crate::sys::home::is_url;
 use crate::text::escape;
@@ -124,7 +122,7 @@ pub fn claim(
         host: header.host.clone(),
         released: false,
     };
-    match archive.claim(&header.runbook, &claim, pass_over, SystemClock.now()) {
+    match archive.claim(&header.runbook, &claim, pass_over, context.clock.now()) {
         Ok(claimed) => {
             for what in &claimed.ignored {
                 context.output.warn(&format!("warning: {}", escape::text(what)));

@@ -84,8 +84,8 @@ pub fn run(args: &RunArgs, context: &Context) -> CommandResult {
     }
     let runbook = read::read(&args.runbook, &texts[&args.runbook]).0;
     let may_ask = std::io::stdin().is_terminal() && !context.output.json;
-    let inputs = inputs(&runbook, &args.inputs, may_ask)?;
-    let now = SystemClock.now();
+    let inputs = inputs(&runbook, &args.inputs, may_ask, context)?;
+    let now = context.clock.now();
     let header = Header {
         schema: SCHEMA.into(),
         run: new_id(&args.runbook, now),

@@ -7,7 +7,6 @@ use serde::Serialize;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::saved;
-use crate::base::time::Clock as _;
 use crate::cli::commands::runbook::library::{DirArgs, NamesArgs, dir};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -15,7 +14,6 @@ use crate::cli::{notifying, opening};
 use crate::repo::objects::evidence::EvidenceError;
 use crate::repo::open::Repository;
 use crate::runbook::{library, lint};
-use crate::sys::clock::SystemClock;
 use crate::sys::file::{atomic_write, create_private_dir};
 use crate::text::{escape, format};
 
@@ -69,7 +67,7 @@ pub fn publish(args: &NamesArgs, context: &Context) -> CommandResult {
     let mut rows = Vec::new();
     for name in names {
         let Some(text) = texts.get(&name) else { continue };
-        let (version, is_new) = library::publish(&repository, &host, &name, text, SystemClock.now())?;
+        let (version, is_new) = library::publish(&repository, &host, &name, text, context.clock.now())?;
         rows.push(Row { name, version, is_new });
     }
     if context.output.json {

@@ -2,7 +2,6 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use crate::base::time::Clock as _;
 use crate::cli::commands::runbook::services::grants;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -93,7 +92,7 @@ pub fn run(args: &LinkArgs, context: &Context) -> CommandResult {
             .hint("run `lifeboat runbook serve`, or give its address with --public-url")
     })?;
     let links = Links::open(&state_dir)?;
-    let expires = SystemClock.now().seconds.saturating_add_unsigned(args.within.as_secs());
+    let expires = context.clock.now().seconds.saturating_add_unsigned(args.within.as_secs());
     let made = grants(&run, path, asked.ask.kind, &asked.ask.options, &args.whose, expires);
     let rows: Vec<_> = made
         .into_iter()

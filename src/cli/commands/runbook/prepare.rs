@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::cli::asking::answer;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure};
 use crate::runbook::engine::plan;
@@ -18,6 +17,7 @@ pub fn inputs(
     runbook: &Runbook,
     typed: &[String],
     may_ask: bool,
+    context: &Context,
 ) -> Result<BTreeMap<String, Value>, Failure> {
     let mut given = BTreeMap::new();
     for word in typed {
@@ -48,8 +48,9 @@ pub fn inputs(
                 } else {
                     input.value.help.clone()
                 };
-                let answer =
-                    answer(&format!("{} ({}): ", input.name, escape::text(&help)), "give it with --input")?;
+                let answer = context
+                    .output
+                    .answer(&format!("{} ({}): ", input.name, escape::text(&help)), "give it with --input")?;
                 let value = input.value.kind.parse(&answer);
                 given.insert(input.name.clone(), value.map_err(Failure::usage)?);
             }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::commands::runbook::archive::{
     ExecutionArgs, archive, archive_of_run, claim, expect_same_repository,
 };
@@ -19,7 +18,6 @@ use crate::runbook::evidence::{Archive, Fetched};
 use crate::runbook::library;
 use crate::runbook::record::{Answer, Header, OperatorAction, Record};
 use crate::runbook::runs::{Runs, understand};
-use crate::sys::clock::SystemClock;
 use crate::sys::journal;
 use crate::text::escape;
 use crate::text::format::counted;
@@ -69,7 +67,7 @@ pub fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
     if read.state.end.is_none() {
         expect_same_repository(context, &runs, &run)?;
     }
-    let now = SystemClock.now();
+    let now = context.clock.now();
     let opened = runs.resume(&run, &by, &notifying::host(context), now)?;
     let header = Header { operator: by.clone(), host: notifying::host(context), ..read.state.header };
     let passed_over = claim(context, archive.as_ref(), &header, args.take_over, args.reason.as_ref())?;

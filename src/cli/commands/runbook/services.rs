@@ -27,6 +27,7 @@ use crate::runbook::runs::Runs;
 use crate::runbook::services::{Delivery, Message, OpenQuestion, Services};
 use crate::runbook::show::Person;
 use crate::runbook::state::RunState;
+use crate::settings::environment;
 use crate::sys::clock::SystemClock;
 use crate::sys::command::Invocation;
 use crate::sys::file::{absolute, read_bounded};
@@ -102,12 +103,7 @@ impl CliServices {
     /// Builds the services from the command line and the configuration.
     pub fn open(context: &Context, runs: &Runs) -> Result<Self, Failure> {
         let notifications = Notifications::open(context)?;
-        let program = std::env::current_exe().map_err(|error| {
-            Failure::new(
-                crate::base::error_kind::ErrorKind::Failed,
-                format!("cannot find the program file of lifeboat: {error}"),
-            )
-        })?;
+        let program = environment::own_program()?;
         let state = context.state_dir()?;
         let url = read_bounded(&runs.serve_file(), 4096).ok().and_then(|bytes| String::from_utf8(bytes).ok());
         let links = match url.map(|url| url.trim().to_owned()).filter(|url| !url.is_empty()) {

@@ -42,7 +42,7 @@ pub fn warn(tasks: &[&Task], has_credentials: bool, context: &Context) -> Result
             warn("will not get AWS_ACCESS_KEY_ID from this shell: put the key into ~/.aws/credentials");
         }
     }
-    if std::env::current_exe().is_ok_and(|program| kits::is_unpacked(&program)) {
+    if environment::own_program().is_ok_and(|program| kits::is_unpacked(&program)) {
         context.output.warning(
             "the schedule runs the program in the kit: before you delete the kit, copy the program to \
              /usr/local/bin, and run `lifeboat schedule install`",

@@ -15,8 +15,8 @@ use crate::schedule::files::{
     Installation, MARK, Rights, Scheduler, Task, configuration_of, is_guest, program_of,
 };
 use crate::settings;
+use crate::settings::environment;
 use crate::sys::command::{Input, Invocation};
-use crate::sys::error::SysError;
 use crate::sys::file::remove_if_present;
 use crate::sys::target::shared::is_for_group;
 use crate::text::escape;
@@ -130,7 +130,7 @@ impl Place {
     }
 
     pub fn installation(&self, task: &Task, context: &Context) -> Result<Installation, Failure> {
-        let program = std::env::current_exe().map_err(|error| SysError::new("find", *b"lifeboat", error))?;
+        let program = environment::own_program()?;
         let config = settings::locate(context.global.config.as_deref(), &context.environment)
             .and_then(|path| std::path::absolute(path).ok());
         let (state_dir, cache_dir) = (settled(&context.state_dir()?), settled(&context.cache_dir()?));

@@ -80,7 +80,7 @@ fn as_cron(place: &Place, task: &Task, context: &Context) -> Result<(Ending, Str
     let command = task.cron_command(&installation).replace("\\%", "%");
     let mut run = Invocation::new("/bin/sh", ["-c", &format!("exec {command}")]).variable("PATH", CRON_PATH);
     // cron sets the first itself; the second only forbids something.
-    let names = std::env::vars_os().map(|(name, _)| name);
+    let names = environment::names();
     run.environment
         .without
         .extend(names.filter(|name| name != "LOGNAME" && name != "AWS_EC2_METADATA_DISABLED"));

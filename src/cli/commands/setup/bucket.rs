@@ -72,7 +72,7 @@ pub fn credentials(new_url: Option<&String>, context: &Context) -> Option<(PathB
 
 /// Fails unless the repositories of scheduled jobs can be opened without the shell's AWS variables.
 pub fn expect_access(context: &Context) -> Result<(), Failure> {
-    let names = std::env::vars_os().map(|(name, _)| name);
+    let names = environment::names();
     let variables: Vec<OsString> =
         names.filter(|name| name.as_encoded_bytes().starts_with(b"AWS_")).collect();
     let mut buckets = scheduled(context.settings()?);

@@ -4,8 +4,8 @@ use std::ffi::OsString;
 
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
+use crate::settings::environment;
 use crate::sys::command::{Finished, Input, Invocation};
-use crate::sys::error::SysError;
 
 /// Environment variables that would override the configured repository or key.
 pub(super) const KEYS: [&str; 5] = [
@@ -28,7 +28,7 @@ pub fn call(
 }
 
 pub fn invocation(words: Vec<OsString>, context: &Context) -> Result<Invocation, Failure> {
-    let program = std::env::current_exe().map_err(|error| SysError::new("find", *b"lifeboat", error))?;
+    let program = environment::own_program()?;
     let mut invocation = Invocation::new(program, words);
     let variables = [
         ("LIFEBOAT_CONFIG", &context.global.config),

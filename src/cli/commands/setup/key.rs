@@ -9,7 +9,6 @@ use std::path::Path;
 use crate::base::role::Role;
 use crate::base::saved;
 use crate::base::secret::SecretText;
-use crate::base::time::Clock as _;
 use crate::cli::choosing::own_host;
 use crate::cli::commands::bootstrap::destination;
 use crate::cli::commands::key::{read_recipients, slot_label};
@@ -26,7 +25,6 @@ use crate::runbook::library;
 use crate::settings::global::GlobalArgs;
 use crate::settings::model::Settings;
 use crate::settings::repository::RepositorySettings;
-use crate::sys::clock::SystemClock;
 use crate::sys::file::{atomic_write, create_private, create_private_dir, read_bounded};
 use crate::text::escape;
 
@@ -69,7 +67,7 @@ pub fn missing(new: &[&String], context: &Context) -> Result<Vec<Step>, Failure>
 pub fn replace(key: &OwnKey, names: &[String], context: &Context) -> Result<(), Failure> {
     let of = |name: &String| {
         let global = GlobalArgs { repo: Some(name.clone()), ..context.global.clone() };
-        Context::new(global, context.environment.clone())
+        context.with(global)
     };
     let path = key.path();
     path.parent().map_or(Ok(()), create_private_dir)?;
@@ -93,7 +91,7 @@ pub fn replace(key: &OwnKey, names: &[String], context: &Context) -> Result<(), 
         label: &label,
         host: ANY_HOST,
         group: None,
-        created: SystemClock.now(),
+        created: context.clock.now(),
     };
     for recipient in read_recipients(&[public])? {
         for one in &repositories {

@@ -3,14 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use crate::base::monitor::Silent;
-use crate::base::time::Clock as _;
 use crate::cli::commands::backup::excludes::ExcludeArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-
 use crate::restore::options::literal_pattern;
 use crate::store::directory_of;
-use crate::sys::clock::SystemClock;
 use crate::system::capture::{Options, capture};
 use crate::system::coverage::{Fate, Scope};
 use crate::text::escape;
@@ -26,7 +23,7 @@ pub fn job(url: &str, rules: &mut ExcludeArgs, context: &Context) -> Result<Vec<
     if !context.environment.is_root {
         return Err(Failure::usage("backing up the whole machine needs root"));
     }
-    let storage = capture(&Options::new(SystemClock.now()), context.interrupt()?, &Silent)?.state.storage;
+    let storage = capture(&Options::new(context.clock.now()), context.interrupt()?, &Silent)?.state.storage;
     let repository = directory_of(url);
     let holder = storage.mounts.iter().map(|mount| Path::new(&mount.target));
     let holder = holder.filter(|point| repository.as_ref().is_some_and(|it| it.starts_with(point))).max();

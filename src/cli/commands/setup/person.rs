@@ -1,6 +1,5 @@
 //! Asks the person at the terminal, and understands who is to be notified.
 
-use crate::cli::asking::answer;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::secrets::TRIES;
@@ -76,7 +75,10 @@ _ => "the address of --tell is assumed to be a ping address of Healthchecks; --t
             if usual.is_empty() { format!("{question}: ") } else { format!("{question} [{usual}]: ") };
         let mut tries = 1..TRIES;
         loop {
-            let typed = answer(&prompt, "`lifeboat setup --help` has an option for each answer")?;
+            let typed = self
+                .context
+                .output
+                .answer(&prompt, "`lifeboat setup --help` has an option for each answer")?;
             match parse(if typed.is_empty() { usual } else { &typed }) {
                 Err(failure) if tries.next().is_some() => {
                     self.context.output.warn(&escape::lines(failure.message()))

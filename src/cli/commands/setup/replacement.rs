@@ -37,7 +37,7 @@ pub fn expect_restored(name: &str, context: &Context) -> Result<(), Failure> {
     };
     // Otherwise only the second context would notice a signal, and `setup` would continue.
     context.interrupt()?;
-    let configured = Context::new(global, context.environment.clone());
+    let configured = context.with(global);
     let opened = match Opened::new(&configured, Role::Restorer, "reading snapshots") {
         // A writer's key cannot read snapshots. The backup itself reports a wrong key.
         Err(failure) if failure.kind() == ErrorKind::Key => return Ok(()),

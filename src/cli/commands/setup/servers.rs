@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use crate::cli::asking::answer;
 use crate::cli::commands::setup::Args;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
@@ -29,7 +28,7 @@ pub fn offer(args: &Args, job: &str, sources: &[PathBuf], context: &Context) -> 
             ));
         } else if args.yes && !args.dump_databases {
             context.output.warning(&format!("{what} is not dumped; --dump-databases adds it to a new configuration, or see `lifeboat man databases`"));
-        } else if args.dump_databases || is_wanted(&what)? {
+        } else if args.dump_databases || is_wanted(&what, context)? {
             let engine = running.engine.name();
             names.push(engine);
             let name = match names.iter().filter(|name| **name == engine).count() {
@@ -50,8 +49,10 @@ fn describe(running: &Running) -> String {
     format!("the database server in {place} ({})", running.engine.name())
 }
 
-fn is_wanted(what: &str) -> Result<bool, Failure> {
-    let typed = answer(&format!("Dump {what} with each backup? [Y/n] "), "--dump-databases answers this")?;
+fn is_wanted(what: &str, context: &Context) -> Result<bool, Failure> {
+    let typed = context
+        .output
+        .answer(&format!("Dump {what} with each backup? [Y/n] "), "--dump-databases answers this")?;
     Ok(!["n", "no"].contains(&typed.to_ascii_lowercase().as_str()))
 }
 

@@ -30,7 +30,6 @@ use crate::sys::child::Ending;
 use crate::sys::command::Input;
 use crate::sys::file::remove_if_present;
 use crate::sys::file::{atomic_write, create_private, create_private_dir};
-use crate::sys::terminal;
 use crate::text::escape;
 
 /// Marker file in the state directory, written once a test message has been delivered.
@@ -169,7 +168,8 @@ fn repository_steps(url: &str, key: Option<&OwnKey>, context: &Context) -> Resul
     let has_repository = has_repository(url, context)?;
     if no_key.is_some() && has_repository {
         if let Some(own @ OwnKey::Identity(path)) = key
-            && (terminal::is_attended() || has_key(&context.other_repository(url, &OtherKeys::default())?))
+            && (context.output.console.is_attended()
+                || has_key(&context.other_repository(url, &OtherKeys::default())?))
         {
             let what = format!(
                 "open {url} with its passphrase, and add a key for this machine in {}",

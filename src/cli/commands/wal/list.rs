@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::base::time::{Clock as _, Timestamp};
+use crate::base::time::Timestamp;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::opening;
@@ -12,7 +12,6 @@ use crate::repo::snapshot::choose::SnapshotList;
 use crate::repo::wal::base::{Base, spans};
 use crate::repo::wal::log::Log;
 use crate::repo::wal::window::reach;
-use crate::sys::clock::SystemClock;
 use crate::text::table::Table;
 use crate::text::{escape, format};
 
@@ -45,7 +44,7 @@ struct Row {
 pub fn run(_: &Args, context: &Context) -> CommandResult {
     let repository = opening::able(context, None, Role::Maintainer, "finding base backups")?;
     let snapshots = SnapshotList::read(repository.client(), repository.keyring())?.snapshots;
-    let (bases, now) = (Base::all(&snapshots), SystemClock.now());
+    let (bases, now) = (Base::all(&snapshots), context.clock.now());
     let row = |log: Log| {
         let own: Vec<&Base<'_>> = bases.iter().filter(|base| base.system == log.system).collect();
         let reach = reach(&log, &spans(&bases), now);

@@ -8,7 +8,6 @@ use zeroize::Zeroizing;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::choosing::own_host;
 use crate::cli::commands::wal::setup::failed;
 use crate::cli::context::{Context, RepositoryChoice};
@@ -22,11 +21,11 @@ use crate::repo::keys::slots::contents::Contents;
 use crate::repo::keys::slots::{NewSlot, create_unlocked};
 use crate::repo::open::Repository;
 use crate::repo::wal::authors::objection_to_key;
+use crate::settings::environment;
 use crate::settings::model::JobSettings;
 use crate::store::directory_of;
 use crate::store::s3::S3Store;
 use crate::store::s3::options::S3Options;
-use crate::sys::clock::SystemClock;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::error::SysError;
 use crate::sys::file::absolute;
@@ -84,7 +83,7 @@ pub fn install(
     let credentials = credentials(repository, &choice)?;
     write("credentials", credentials.as_bytes())?;
     write(ADDRESSES, configuration(&choice, &layout).as_bytes())?;
-    let program = std::env::current_exe().map_err(|error| Failure::of(ErrorKind::Failed, &error))?;
+    let program = environment::own_program()?;
     let program = if container.is_some() { carry(home, &program)? } else { call(&program)? };
     write("push", script(&program, !credentials.is_empty(), context).as_bytes())?;
     let Owner { uid, gid } = home.owner;
@@ -169,7 +168,7 @@ fn key(repository: &Repository, host: &str, context: &Context) -> Result<Content
                 .hint("run this with a writer's key, or a restorer's, which makes one"))
         }
         Role::Restorer => {
-            let created = SystemClock.now();
+            let created = context.clock.now();
             let new = NewSlot { role: Role::Writer, label: host, host, group: None, created };
             let (slot, contents) = create_unlocked(repository.client(), keyring, &new, &opening::prompts())?;
             context.output.note(&format!("the server gets a writer's key of its own: {slot}"));

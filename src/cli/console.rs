@@ -1,0 +1,46 @@
+//! The way to the person or program that runs a command. The terminal is one; tests bring their own.
+
+use std::fmt::Debug;
+use std::io::Write;
+use std::sync::Arc;
+
+use crate::base::monitor::Monitor;
+use crate::store::counters::Counters;
+use crate::sys::error::SysResult;
+use crate::text::style::Style;
+
+pub trait Console: Debug + Sync {
+    /// Shows a line that is no part of the result.
+    fn say(&self, line: &str);
+    /// Where the result goes.
+    fn out(&self) -> Box<dyn Write>;
+    /// Fails if nobody can be asked.
+    fn ask(&self, prompt: &str) -> SysResult<String>;
+    /// Whether somebody sees what is said, and can answer.
+    fn is_attended(&self) -> bool;
+    fn progress(&self, options: ProgressOptions) -> Box<dyn Progress>;
+}
+
+/// Shows the events of some work until it is finished or dropped.
+pub trait Progress: Monitor {
+    /// Also shows what is sent from now on, to each of `stores` object stores.
+    fn watch_traffic(&self, counters: &Arc<Counters>, stores: u64);
+    /// Ends the display, and returns the warnings.
+    fn finish(&self) -> Warnings;
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ProgressOptions {
+    /// Draw the line: there is a terminal, and `--quiet` was not given.
+    pub draw: bool,
+    /// Print details as well.
+    pub details: bool,
+    pub style: Style,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Warnings {
+    /// The first ones.
+    pub kept: Vec<String>,
+    pub count: u64,
+}

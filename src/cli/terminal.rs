@@ -1,0 +1,88 @@
+//! The console of the program: standard output, standard error and the terminal.
+
+use std::io::Write;
+
+use serde::Serialize;
+
+use crate::cli::console::{Console, Progress, ProgressOptions};
+use crate::cli::exit::{CommandResult, Outcome};
+use crate::cli::output::Output;
+use crate::cli::progress::{ProgressLine, width};
+use crate::settings::environment::Environment;
+use crate::settings::global::{ColorWhen, GlobalArgs};
+use crate::sys::error::SysResult;
+use crate::sys::status_line::{Stdout, say};
+use crate::sys::terminal;
+use crate::text::style::Style;
+use crate::text::table::Table;
+
+#[derive(Debug)]
+struct Terminal;
+
+impl Console for Terminal {
+    fn say(&self, line: &str) {
+        say(line);
+    }
+
+    fn out(&self) -> Box<dyn Write> {
+        Box::new(Stdout::lock())
+    }
+
+    fn ask(&self, prompt: &str) -> SysResult<String> {
+        terminal::read_answer(prompt)
+    }
+
+    fn is_attended(&self) -> bool {
+        terminal::is_attended()
+    }
+
+    fn progress(&self, options: ProgressOptions) -> Box<dyn Progress> {
+        Box::new(ProgressLine::new(options))
+    }
+}
+
+pub fn output(global: &GlobalArgs, environment: &Environment) -> Output {
+    let dumb = environment.get("TERM").is_some_and(|term| term == "dumb");
+    let stderr_is_terminal = terminal::stderr_is_terminal();
+    let colors = |is_terminal: bool| match global.color.unwrap_or(ColorWhen::Auto) {
+        ColorWhen::Always => true,
+        ColorWhen::Never => false,
+        ColorWhen::Auto => is_terminal && !dumb && environment.get("NO_COLOR").is_none(),
+    };
+    let columns = environment.get("COLUMNS").and_then(|text| text.to_str()?.parse().ok());
+    Output {
+        console: &Terminal,
+        json: global.json,
+        quiet: global.quiet,
+        verbose: global.verbose,
+        width: width(terminal::stdout_is_terminal(), terminal::width_columns())
+            .or(columns.filter(|columns| (20..=10_000).contains(columns))),
+        style: Style::new(colors(terminal::stdout_is_terminal())),
+        error_style: Style::new(colors(stderr_is_terminal)),
+        draws: stderr_is_terminal && !dumb && !global.quiet && !global.no_progress,
+    }
+}
+
+/// Tables and JSON documents are results, which only a command prints.
+impl Output {
+    pub(super) fn table(&self, table: &Table) -> CommandResult {
+        self.text(&table.render(self.width, self.style))
+    }
+
+    /// Writes a document, followed by a line feed.
+    pub(super) fn document<T: Serialize>(&self, document: &T) -> CommandResult {
+        self.write(|out| {
+            serde_json::to_writer(&mut *out, document)?;
+            out.write_all(b"\n")
+        })
+    }
+
+    /// Writes the document with `--json`, otherwise the text. `--quiet` suppresses only the text.
+    pub(super) fn report<T: Serialize>(&self, document: &T, text: impl FnOnce() -> String) -> CommandResult {
+        match () {
+            () if self.json => self.document(document),
+            () if self.quiet => Ok(Outcome::Done),
+            () => self.text(&text()),
+        }
+    }
+}
