@@ -1,11 +1,15 @@
 //! Lifeboat: disaster recovery as a library. The binary is a thin wrapper around it.
 
+pub mod app;
 pub mod cli;
 pub mod database;
 pub mod drill;
 pub mod health;
 pub mod job;
+pub mod kit;
 pub mod notify;
+pub mod notifying;
+pub mod oversight;
 pub mod plan;
 pub mod portal;
 pub mod rescue;

@@ -1,10 +1,10 @@
 //! Turns `[[job.NAME.database]]` into a job's dumps: reads passwords and looks up accounts.
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::app::secrets::{self, PassphraseSource};
 use crate::base::error_kind::ErrorKind;
 use crate::base::secret::SecretText;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::secrets::{self, PassphraseSource};
 use crate::database::client::Source;
 use crate::database::spec::{DatabaseSpec, Server};
 use crate::job::dumps::Dump;

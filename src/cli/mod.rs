@@ -8,48 +8,19 @@
 mod macros;
 
 pub mod args;
-pub mod browsing;
-pub mod choosing;
 pub mod commands;
-pub mod console;
-pub mod context;
 mod databases;
-mod disks;
-pub mod exit;
-#[cfg(test)]
-pub mod fixture;
-mod fleet;
-pub mod guarding;
 pub mod guides;
-pub mod health;
-pub mod hints;
-mod joining;
-pub mod kits;
-pub mod locks;
-mod logs;
 pub mod manual;
 pub mod manual_files;
-mod missing_jobs;
-pub mod notifying;
-pub mod opening;
 mod other_tools;
-pub mod output;
 mod plain_manual;
 pub mod progress;
-mod published;
-pub mod replicas;
-mod scratch;
-pub mod secrets;
-mod stating;
-mod stranger;
 pub mod system_report;
-pub mod system_state;
 pub mod terminal;
 mod typed;
 pub mod values;
-mod versions;
 pub mod warm_up;
-mod wear;
 
 use std::ffi::OsString;
 use std::io::Write as _;
@@ -59,12 +30,14 @@ use std::time::Duration;
 
 use clap::CommandFactory as _;
 
+use crate::app::context::Context;
+use crate::app::deadline::Deadline;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::base::setbacks;
 use crate::cli::args::{Cli, Command};
 use crate::cli::commands::wal::fetch;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Deadline, Failure, Outcome};
+use crate::notifying;
 use crate::settings::environment::Environment;
 use crate::sys::clock::SystemClock;
 use crate::sys::{process, signal, watchdog};

@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 
 use unicode_width::UnicodeWidthStr;
 
+use crate::app::console::{Progress, ProgressOptions, Warnings};
 use crate::base::monitor::{Event, Monitor};
-use crate::cli::console::{Progress, ProgressOptions, Warnings};
 use crate::store::counters::Counters;
 use crate::sys::status_line::{StatusLine, say};
 use crate::sys::terminal;
@@ -269,8 +269,8 @@ mod tests {
     use unicode_width::UnicodeWidthStr;
 
     use super::{ProgressLine, ProgressOptions, Rate, WARNINGS_KEPT, width};
+    use crate::app::console::Progress as _;
     use crate::base::monitor::{Event, Monitor};
-    use crate::cli::console::Progress as _;
 
     fn running() -> ProgressLine {
         let progress = ProgressLine::new(ProgressOptions::default());

@@ -4,9 +4,9 @@ use std::io::Write;
 
 use serde::Serialize;
 
-use crate::cli::console::{Console, Progress, ProgressOptions};
-use crate::cli::exit::{CommandResult, Outcome};
-use crate::cli::output::Output;
+use crate::app::console::{Console, Progress, ProgressOptions};
+use crate::app::exit::{CommandResult, Outcome};
+use crate::app::output::Output;
 use crate::cli::progress::{ProgressLine, width};
 use crate::settings::environment::Environment;
 use crate::settings::global::{ColorWhen, GlobalArgs};

@@ -3,11 +3,11 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::{Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::PackName;
 use crate::base::monitor::{Interrupt, Monitor};
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::{Failure, Outcome};
 use crate::cli::values::{Words, one_of};
 use crate::pack::reader::pack_key;
 use crate::restore::cold::ColdCounts;
@@ -18,15 +18,6 @@ use crate::settings::values::parse_duration;
 use crate::store::archive::{WarmUp, WarmUpSpeed};
 use crate::sys::command::{Input, Invocation};
 use crate::text::{escape, format};
-
-/// The hint for a restore that needs packs in cold storage.
-pub const HINT: &str = "--plan lists them; --warm-up requests them from cold storage (for a fee), waits, \
-     and restores: --warm-up=bulk is the cheapest, --warm-up=expedited the fastest";
-
-/// The hint for `plan apply`.
-pub const HINT_OF_PLAN: &str = "`plan show` lists them; --warm-up requests them from cold storage (for a \
-     fee), waits, and continues: --warm-up=bulk is the cheapest, --warm-up=expedited the fastest. Nothing \
-     is requested twice: simply repeat the command";
 
 const SPEEDS: &Words<WarmUpSpeed> = &[
     (

@@ -80,3 +80,6 @@ pub fn rehearse(
     rehearsal.not_compared.push(NEVER_COMPARED.into());
     Ok(rehearsal)
 }
+
+/// The script that restores without Lifeboat. Embedded so that it can always be saved with the key.
+pub const RESTORE_SCRIPT: &str = include_str!("../../fixtures/restore.py");

@@ -27,6 +27,10 @@ const FLOORS: &[&[&str]] = &[
     &["runbook", "plan", "remake"],
     &["health", "rescue"],
     &["drill", "job", "portal", "settings"],
+    &["app"],
+    &["notifying"],
+    &["kit"],
+    &["oversight"],
     &["cli"],
 ];
 
@@ -320,6 +324,7 @@ fn the_library_does_none_of_what_only_the_command_line_may_do() {
         let module = source.floor_module().unwrap_or_default().to_owned();
         let faces = matches!(module.as_str(), "cli" | "main");
         let may_read = module == "cli" || source.name == "src/settings/environment.rs";
+        let may_exit = module == "cli" || source.name == "src/app/deadline.rs";
         let rules: &[(&[&str], bool, &str)] = &[
             (&["println!", "eprintln!", "print!(", "eprint!(", "dbg!"], faces, "the library never prints"),
             (
@@ -327,7 +332,7 @@ fn the_library_does_none_of_what_only_the_command_line_may_do() {
                 may_read,
                 "ask `settings::environment`",
             ),
-            (&["process::exit", "process::abort"], module == "cli", "the library never ends the process"),
+            (&["process::exit", "process::abort"], may_exit, "the library never ends the process"),
             (&["unsafe "], module == "sys", "unsafe stands in sys alone"),
             (&["todo!", "unimplemented!"], false, "nothing is left for later"),
             (&["debug_assert"], false, "no profile runs it; use `assert!`"),

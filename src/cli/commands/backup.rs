@@ -10,21 +10,23 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::app::choosing;
+use crate::app::context::Context;
+use crate::app::deadline::Deadline;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
 use crate::cli::commands::backup::caller::CommandLine;
 use crate::cli::commands::backup::excludes::ExcludeArgs;
 use crate::cli::commands::backup::report::dry_run;
 use crate::cli::commands::backup::task::chosen;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Deadline, Failure, Outcome};
-use crate::cli::notifying::{self, Activity};
-use crate::cli::{fleet, stating};
 use crate::health::record::Records;
 use crate::job::hooks;
 use crate::job::run::{Reserved, back_up, complete, resolve};
 use crate::notify::alarm::advice;
 use crate::notify::event::{Outcome as EventOutcome, Severity};
+use crate::notifying::{self, Activity};
+use crate::oversight::{fleet, stating};
 use crate::settings::model::Job;
 use crate::settings::values::{parse_host, parse_tag, parse_time};
 use crate::text::escape;
@@ -244,7 +246,7 @@ fn run_one(args: &Args, context: &Context, job: Option<Job<'_>>) -> CommandResul
     let is_elsewhere = activity.as_ref().is_some_and(|activity| activity.recorded_as.is_some());
     let _running = job.filter(|_| !is_elsewhere).and_then(|(name, _)| {
         let records = Records::open(&context.state_dir().ok()?);
-        records.begin("backup", name, notifying::host(context), context.clock.now())
+        records.begin("backup", name, choosing::host(context), context.clock.now())
     });
     if let Some(activity) = &activity {
         notifying::begun(context, activity);

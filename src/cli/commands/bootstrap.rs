@@ -9,15 +9,15 @@ mod next;
 
 use std::path::{Path, PathBuf};
 
+use crate::app::choosing::{self, FilterArgs};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::published::{CONFIGURATION, RUNBOOKS, mark_recovered};
+use crate::app::secrets::OtherKeys;
+use crate::app::{missing_jobs, opening};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::saved;
-use crate::cli::choosing::{self, FilterArgs};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::published::{CONFIGURATION, RUNBOOKS, mark_recovered};
-use crate::cli::secrets::OtherKeys;
-use crate::cli::{missing_jobs, opening};
 use crate::repo::open::Repository;
 use crate::runbook::library;
 use crate::settings;

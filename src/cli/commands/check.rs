@@ -7,23 +7,22 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
+use crate::app::browsing::remember_damage;
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::{choosing, opening, replicas, wear};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::cli::browsing::remember_damage;
 use crate::cli::commands::replica::status;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::logs;
-use crate::cli::notifying::{self, Activity};
 use crate::cli::values::{Subset, parse_subset};
-use crate::cli::wear;
-use crate::cli::{opening, replicas};
 use crate::crypto::derive::random_bytes;
 use crate::health::record::Figures;
 use crate::maintain::check::report::CheckReport;
 use crate::maintain::check::{self, CheckOptions, ReadData, check};
 use crate::notify::alarm::advice;
 use crate::notify::event::{Outcome as EventOutcome, Severity};
+use crate::notifying::{self, Activity};
+use crate::oversight::logs;
 use crate::repo::census::take;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
@@ -391,7 +390,7 @@ fn remember_readings(args: &Args, context: &Context, repository: &Repository, re
     if context.global.as_of.is_some() || keyring.role() < Role::Restorer {
         return;
     }
-    let (host, now) = (notifying::host(context), context.clock.now());
+    let (host, now) = (choosing::host(context), context.clock.now());
     let lists = readings.verified.list_count();
     let merges = args.merge && lists > 1 || args.shard.is_none() && lists >= LISTS_MAX;
     let saved = if merges {

@@ -4,8 +4,8 @@
 
 use clap::ValueEnum;
 
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
 
 const FETCH: &str = include_str!("ci/fetch.sh");
 const DRILL: &str = include_str!("ci/drill.sh");

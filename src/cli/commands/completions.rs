@@ -3,8 +3,8 @@
 use clap::ValueEnum;
 use clap_complete::Shell;
 
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
 
 /// Print a shell's completions
 ///

@@ -2,12 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::opening;
+use crate::app::published::{Row, SiteFiles};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::opening;
-use crate::cli::published::{Row, SiteFiles};
 use crate::schema::mistake::{self, Mistake};
 use crate::settings::model::Settings;
 use crate::settings::{self, SettingsError, doubts, former};

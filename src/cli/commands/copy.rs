@@ -4,21 +4,20 @@ mod rest;
 
 use serde::Serialize;
 
+use crate::app::browsing::remember_met;
+use crate::app::choosing::{FilterArgs, select};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::secrets::OtherKeys;
+use crate::app::{locks, opening, replicas};
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::browse::reading::Reading;
-use crate::cli::browsing::remember_met;
-use crate::cli::choosing::{FilterArgs, select};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::locks;
-use crate::cli::notifying::{self, Activity};
-use crate::cli::secrets::OtherKeys;
-use crate::cli::{opening, replicas};
 use crate::maintain::repair::lost_packs;
 use crate::maintain::replicas::catch_up;
+use crate::notifying::{self, Activity};
 use crate::remake;
 use crate::remake::copy::{Copier, CopyResult};
 use crate::remake::error::RemakeError;

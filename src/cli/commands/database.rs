@@ -8,11 +8,11 @@ mod report;
 pub mod restore;
 pub mod server;
 
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
 use crate::cli::commands::database::list::ListArgs;
 use crate::cli::commands::database::restore::RestoreArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
-use crate::cli::notifying::{self, Activity};
+use crate::notifying::{self, Activity};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
 

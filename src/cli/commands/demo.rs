@@ -14,13 +14,13 @@ use std::time::Instant;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::output::Output;
+use crate::app::scratch::Scratch;
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Interrupt;
 use crate::cli::commands::demo::compare::Manifest;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::output::Output;
-use crate::cli::scratch::Scratch;
 use crate::crypto::x25519::Identity;
 use crate::settings::environment::VARIABLES;
 use crate::sys::child::{Ending, Environment};

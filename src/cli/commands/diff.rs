@@ -5,14 +5,14 @@ use std::os::unix::ffi::OsStringExt as _;
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
+use crate::app::browsing::Opened;
+use crate::app::choosing::{self, FilterArgs, path_of};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::role::Role;
 use crate::browse::diff::{Change, ChangeKind, DiffOptions, diff_snapshots};
 use crate::browse::diff_live::{Live, diff_live};
 use crate::browse::error::BrowseError;
-use crate::cli::browsing::Opened;
-use crate::cli::choosing::{self, FilterArgs, path_of};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::values::{DiffSide, parse_diff_side};
 use crate::sys::status_line::Stdout;
 use crate::text::{escape, format};

@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
-use crate::cli::guarding::TrustedArg;
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
+use crate::app::guarding::TrustedArg;
 use crate::cli::values::parse_secret;
 use crate::settings::values::{parse_duration, parse_percent, parse_size};
 

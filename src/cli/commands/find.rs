@@ -5,16 +5,16 @@ use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 
+use crate::app::browsing::{Opened, write_row};
+use crate::app::choosing::{FilterArgs, path_of};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::browse::error::BrowseError;
 use crate::browse::find::{FindOptions, find};
 use crate::browse::row::Row;
 use crate::browse::walk::Unreadable;
-use crate::cli::browsing::{Opened, write_row};
-use crate::cli::choosing::{FilterArgs, path_of};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::repo::tree::EntryKind;
 use crate::settings::values::{parse_size, parse_snapshot, parse_time};

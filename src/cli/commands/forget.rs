@@ -9,16 +9,17 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::{opening, replicas};
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::cli::commands::forget::plan::{GroupPlan, Plan, Wanted, plan, wanted};
 use crate::cli::commands::prune;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::notifying::{self, Activity};
-use crate::cli::{health, opening, replicas};
+use crate::notifying::{self, Activity};
+use crate::oversight::health;
 use crate::repo::census::protections;
 use crate::repo::open::Repository;
 use crate::repo::validity::forget::decide;

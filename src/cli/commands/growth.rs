@@ -4,14 +4,14 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 use std::path::PathBuf;
 
+use crate::app::browsing::Opened;
+use crate::app::choosing::{FilterArgs, path_of};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::browse::growth::{Added, growth};
-use crate::cli::browsing::Opened;
-use crate::cli::choosing::{FilterArgs, path_of};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::repo::tree::lookup::show;

@@ -2,8 +2,8 @@
 
 use clap::Args as _;
 
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
 use crate::cli::other_tools;
 use crate::schema::mistake::nearest;
 use crate::settings::global::GlobalArgs;

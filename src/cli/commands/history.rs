@@ -3,14 +3,14 @@
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
 
+use crate::app::browsing::Opened;
+use crate::app::choosing::{FilterArgs, path_of};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
 use crate::base::role::Role;
 use crate::browse::history::{Change, Version, history};
 use crate::browse::path::SnapPath;
 use crate::browse::row::{encode_path, kind_word};
-use crate::cli::browsing::Opened;
-use crate::cli::choosing::{FilterArgs, path_of};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
 use crate::repo::tree::EntryKind;
 use crate::sys::exact_path;
 use crate::sys::file::absolute;

@@ -8,10 +8,9 @@ mod mark;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
 use crate::base::time::Timestamp;
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
-use crate::cli::exit::Failure;
 use crate::repo::hosts::notes::Deed;
 use crate::repo::hosts::notes::Mark;
 use crate::settings::values::{parse_duration, parse_end, parse_host, parse_size};

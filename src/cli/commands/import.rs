@@ -4,8 +4,8 @@ mod report;
 pub mod restic;
 mod tar;
 
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
 
 /// Commands for imports.
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -3,22 +3,14 @@
 mod change;
 mod show;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use crate::base::error_kind::ErrorKind;
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
+use crate::app::new_keys::NewPassphraseArgs;
 use crate::base::role::Role;
-use crate::base::saved;
-use crate::base::secret::SecretText;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
-use crate::cli::secrets::{PassphraseSource, ask_new};
 use crate::cli::values::{Words, one_of};
-use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
-use crate::repo::keys::slots::name::is_label;
 use crate::settings::values::parse_host;
-use crate::sys::file::read_text;
-
-const RECIPIENTS_MAX_BYTES: u64 = 1 << 20;
 
 /// Commands for key slots. Each slot opens one role of the repository for one recipient; changing slots
 /// never rewrites data.
@@ -137,22 +129,6 @@ pub struct AddArgs {
     pub passphrase: NewPassphraseArgs,
 }
 
-/// The source of a new passphrase.
-#[derive(Clone, Debug, Default, clap::Args)]
-pub struct NewPassphraseArgs {
-    /// Ask for the new passphrase on the terminal
-    #[arg(long, conflicts_with_all = ["new_passphrase_file", "new_passphrase_command"])]
-    pub new_passphrase: bool,
-
-    /// Read the new passphrase from the first line of a file
-    #[arg(long, value_name = "FILE", conflicts_with = "new_passphrase_command")]
-    pub new_passphrase_file: Option<PathBuf>,
-
-    /// Read the new passphrase from the first line that a command prints
-    #[arg(long, value_name = "COMMAND")]
-    pub new_passphrase_command: Option<String>,
-}
-
 #[derive(Clone, Debug, clap::Args)]
 pub struct RemoveArgs {
     /// The slot's name, as `key list` shows it; its label, or the digits at its end
@@ -201,65 +177,5 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
         Command::Passwd(args) => change::passwd(args, context),
         Command::Export(args) => show::export(args, context),
         Command::Trust(args) => show::trust(args, context),
-    }
-}
-
-impl NewPassphraseArgs {
-    /// The new passphrase; `None` if no flag gives a source for it.
-    pub fn read(&self) -> Result<Option<SecretText>, Failure> {
-        let file = self.new_passphrase_file.clone().map(PassphraseSource::File);
-        let source = file.or_else(|| self.new_passphrase_command.clone().map(PassphraseSource::Command));
-        match source {
-            Some(source) => source.read("New passphrase: ").map(Some),
-            None if self.new_passphrase => ask_new("New passphrase: ").map(Some),
-            None => Ok(None),
-        }
-    }
-
-    fn recipient(&self) -> Result<Option<SlotRecipient>, Failure> {
-        let recipient = |passphrase| SlotRecipient::passphrase(passphrase, WORK_FACTOR_DEFAULT);
-        Ok(self.read()?.map(recipient).transpose()?)
-    }
-}
-
-/// The recipients given by `--recipient`: keys, or files with one per line.
-pub fn read_recipients(texts: &[String]) -> Result<Vec<SlotRecipient>, Failure> {
-    let mut recipients = Vec::new();
-    for text in texts {
-        let first = text.trim_start_matches(saved::is_blank);
-        let is_key = ["age1", "ssh-", "AGE-", "ecdsa-", "sk-"].iter().any(|start| first.starts_with(start));
-        let lines = if is_key {
-            text.clone()
-        } else {
-            read_text(Path::new(text), RECIPIENTS_MAX_BYTES).map_err(|error| {
-                Failure::of(ErrorKind::Usage, &error)
-                    .hint("--recipient takes age1…, ssh-ed25519 …, ssh-rsa …, or a file with such lines")
-            })?
-        };
-        let before = recipients.len();
-        for (_, key) in saved::entries(&lines) {
-            let recipient =
-                SlotRecipient::parse(key).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
-            recipients.push(recipient);
-        }
-        if recipients.len() == before {
-            return Err(Failure::usage(format!("there is no public key in {text}")));
-        }
-    }
-    Ok(recipients)
-}
-
-/// A slot's label: `given`, which must be valid, or else a sanitised `fallback`.
-pub fn slot_label(given: Option<&str>, fallback: &str) -> Result<String, Failure> {
-    match given {
-        Some(label) if is_label(label) => Ok(label.to_owned()),
-        Some(label) => Err(Failure::usage(format!(
-            "{label:?} cannot be a label: it takes up to 64 letters, digits and . _ @ + -"
-        ))),
-        None => {
-            let fine = |c: char| if c.is_ascii_alphanumeric() || "._@+-".contains(c) { c } else { '-' };
-            let text: String = fallback.chars().take(64).map(fine).collect();
-            Ok(if is_label(&text) { text } else { "owner".to_owned() })
-        }
     }
 }

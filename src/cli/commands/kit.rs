@@ -11,11 +11,11 @@ mod ways;
 
 use std::path::PathBuf;
 
-use crate::cli::commands::key::NewPassphraseArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
-use crate::cli::kits::Sharing;
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
+use crate::app::new_keys::NewPassphraseArgs;
 use crate::crypto::shares::SHARES_MAX;
+use crate::kit::Sharing;
 use crate::settings::values::parse_host;
 
 /// Commands for recovery kits.

@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
-use crate::cli::locks;
-use crate::cli::notifying::{self, Activity};
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
+use crate::app::locks;
 use crate::maintain::lock::Place;
+use crate::notifying::{self, Activity};
 use crate::settings::values::parse_duration;
 use crate::store::error::StoreError;
 use crate::store::vault::{Guard, LockPolicy, ObjectVersion};

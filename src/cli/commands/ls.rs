@@ -3,14 +3,14 @@ use std::io::{BufWriter, Write as _};
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
+use crate::app::browsing::{Opened, write_row};
+use crate::app::choosing::FilterArgs;
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::role::Role;
 use crate::browse::error::BrowseError;
 use crate::browse::ls;
 use crate::browse::row::Row;
-use crate::cli::browsing::{Opened, write_row};
-use crate::cli::choosing::FilterArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::values::parse_snapshot_path;
 use crate::settings::values::SnapshotPath;
 use crate::sys::status_line::Stdout;

@@ -2,17 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::guides::{GUIDES, overview};
 use crate::cli::manual::{self, Page};
 use crate::cli::plain_manual::plain;
+use crate::drill::tool_less::RESTORE_SCRIPT;
 use crate::schema::mistake::nearest;
 use crate::text::escape;
-
-/// The script that restores without Lifeboat. Embedded so that it can always be saved with the key.
-pub const RESTORE_SCRIPT: &str = include_str!("../../../fixtures/restore.py");
 
 /// The specification of the repository format. It is printed as it is written, for those who build a reader.
 const FORMAT: &str = include_str!("../../../docs/FORMAT.md");

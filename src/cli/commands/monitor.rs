@@ -6,11 +6,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::app::choosing;
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::status;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::notifying;
 use crate::health::monitor::nagios::{Limits, State, check, line};
 use crate::health::monitor::{dashboard, prometheus, rules, serve, zabbix};
 use crate::health::overview;
@@ -155,7 +155,7 @@ fn prometheus(args: &PrometheusArgs, context: &Context) -> CommandResult {
 }
 
 fn push(url: &str, text: String, context: &Context) -> Result<(), Failure> {
-    let instance = percent(&notifying::host(context));
+    let instance = percent(&choosing::host(context));
     let place = format!("{}/metrics/job/lifeboat/instance/{instance}", url.trim_end_matches('/'));
     let request = HttpRequest::new("PUT", place).body(prometheus::CONTENT_TYPE, text);
     let answer = HttpClient::new(HttpOptions::default())?.send(&request)?;

@@ -6,17 +6,17 @@ use std::{fs, io};
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
+use crate::app::browsing::{followed, remember_met};
+use crate::app::choosing::{self, FilterArgs};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::hints::DAMAGE_HINT;
+use crate::app::{guarding, opening};
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Silent;
 use crate::base::role::Role;
 use crate::browse::reading::Reading;
-use crate::cli::browsing::{followed, remember_met};
-use crate::cli::choosing::{self, FilterArgs};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::hints::DAMAGE_HINT;
 use crate::cli::values::parse_snapshot_path;
-use crate::cli::{guarding, opening};
 use crate::mount::{MountError, Options, Shown, mount};
 use crate::repo::read::IndexedRepository;
 use crate::settings::values::SnapshotPath;

@@ -10,16 +10,17 @@ use std::time::Duration;
 
 use clap::builder::PossibleValuesParser;
 
+use crate::app::choosing;
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::base::saved;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::notifying::{self, Notifications};
 use crate::notify::entry::{Acknowledgement, Entry, State};
 use crate::notify::error::NotifyError;
 use crate::notify::event::{Event, Outcome as EventOutcome, Severity};
 use crate::notify::model::Rule;
 use crate::notify::notifier::{Notifier, Raised};
+use crate::notifying::{self, Notifications};
 use crate::settings::values::parse_duration;
 use crate::text::{escape, format};
 
@@ -298,7 +299,7 @@ pub fn send(args: &SendArgs, context: &Context) -> CommandResult {
     }
     // Clap accepts no other words.
     let outcome = EventOutcome::parse(&args.outcome).unwrap_or(EventOutcome::Notice);
-    let host = notifying::host(context);
+    let host = choosing::host(context);
     let matter = args.key.clone().unwrap_or_else(|| args.title.clone());
     let mut event =
         Event::new(notifier.now(), &host, "message", outcome, &matter, &args.title).with_text(text_of(args)?);

@@ -3,7 +3,6 @@
 pub(super) mod apply;
 pub(super) mod build;
 mod init;
-pub(super) mod operator;
 mod runs;
 mod show;
 
@@ -11,10 +10,10 @@ use std::path::PathBuf;
 
 use clap::ValueEnum;
 
-use crate::cli::choosing::FilterArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
-use crate::cli::guarding::TrustedArg;
+use crate::app::choosing::FilterArgs;
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
+use crate::app::guarding::TrustedArg;
 use crate::cli::values::{Words, one_of, parse_secret};
 use crate::cli::warm_up::ColdArgs;
 use crate::plan::file::model::TargetKind;

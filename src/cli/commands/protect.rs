@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use crate::app::choosing::{FilterArgs, select};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
+use crate::app::{opening, replicas};
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
-use crate::cli::choosing::{FilterArgs, select};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
-use crate::cli::{opening, replicas};
 use crate::repo::census::protections;
 use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::repo::validity::forget::{DecisionKind, Decisions, decide};

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::{opening, replicas, versions};
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::notifying::{self, Activity};
-use crate::cli::{opening, replicas, versions};
 use crate::health::record::{Figures, Replica};
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::regroup::RegroupLimits;
@@ -16,6 +15,7 @@ use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::{CollectReport, Ending};
 use crate::maintain::collect::{self, CollectOptions, collect, foresee, log};
 use crate::maintain::repair::repair_index;
+use crate::notifying::{self, Activity};
 use crate::repo::open::Repository;
 use crate::settings::model::JobSettings;
 use crate::settings::values::{parse_duration, parse_percent, parse_size};

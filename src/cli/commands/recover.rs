@@ -3,14 +3,14 @@
 mod remains;
 mod show;
 
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::stranger::Stranger;
+use crate::app::{browsing, locks, opening};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::cli::commands::recover::show::{Ending, Report};
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::stranger::Stranger;
-use crate::cli::{browsing, locks, opening};
 use crate::maintain::lock::{self, Place, extend};
 use crate::maintain::recover::apply::Recovered;
 use crate::maintain::recover::history::History;

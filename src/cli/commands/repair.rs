@@ -10,14 +10,14 @@ mod snapshots;
 
 use std::collections::BTreeSet;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::{opening, replicas, versions};
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
 use crate::cli::commands::check::{self, show::next_step};
 use crate::cli::commands::repair::snapshots::Damaged;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::{opening, replicas, versions};
 use crate::maintain::check::report::{CheckReport, Finding, Severity};
 use crate::maintain::repair::small::{repair_small, restore_slot};
 use crate::maintain::repair::{RepairReport, repair_index, set_aside};

@@ -5,9 +5,9 @@ mod remove;
 pub mod status;
 mod sync;
 
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
-use crate::cli::notifying::{self, Activity};
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
+use crate::notifying::{self, Activity};
 
 /// Commands for replicas.
 #[derive(Clone, Debug, clap::Subcommand)]

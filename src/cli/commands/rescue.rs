@@ -12,20 +12,20 @@ mod show;
 
 use std::path::{Path, PathBuf};
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::guarding::TrustedArg;
+use crate::app::opening;
+use crate::app::operator::operator;
+use crate::app::published::mark_recovered;
 use crate::base::moment;
 use crate::base::role::Role;
 use crate::cli::commands::bootstrap;
 use crate::cli::commands::drill::finish;
 use crate::cli::commands::rescue::ask::Asked;
-use crate::cli::commands::runbook::begin::operator;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::guarding::TrustedArg;
-use crate::cli::notifying::{self, Activity};
-use crate::cli::opening;
-use crate::cli::published::mark_recovered;
 use crate::cli::values::parse_secret;
 use crate::drill::record::Drill;
+use crate::notifying::{self, Activity};
 use crate::repo::open::prefetch::Purpose;
 use crate::repo::read::IndexedRepository;
 use crate::rescue::disks::mapping;

@@ -12,18 +12,19 @@ use std::path::{Component, Path, PathBuf};
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
+use crate::app::browsing::remember_met;
+use crate::app::choosing::{self, FilterArgs};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::{guarding, opening, replicas};
 use crate::base::budget::Budget;
 use crate::base::monitor::Silent;
 use crate::base::role::Role;
 use crate::browse::reading::Reading;
-use crate::cli::browsing::remember_met;
-use crate::cli::choosing::FilterArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::notifying::{self, Activity};
 use crate::cli::values::{OwnerMap, Words, one_of, parse_owner_map, parse_snapshot_path};
+use crate::cli::warm_up;
 use crate::cli::warm_up::ColdArgs;
-use crate::cli::{choosing, guarding, opening, replicas, warm_up};
+use crate::notifying::{self, Activity};
 use crate::repo::open::prefetch::Purpose;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::DIRECTORY;

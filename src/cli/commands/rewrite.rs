@@ -2,16 +2,15 @@
 
 use serde::Serialize;
 
+use crate::app::browsing::Opened;
+use crate::app::choosing::{FilterArgs, select};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::{opening, replicas};
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
-use crate::cli::browsing::Opened;
-use crate::cli::choosing::{FilterArgs, select};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::opening;
-use crate::cli::replicas;
 use crate::remake;
 use crate::remake::error::RemakeError;
 use crate::remake::rewrite::{Changes, Removed, Rewriter};

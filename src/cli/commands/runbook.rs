@@ -15,8 +15,8 @@ pub mod services;
 mod status;
 pub mod view;
 
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
 
 /// Commands for runbooks.
 #[derive(Clone, Debug, clap::Subcommand)]

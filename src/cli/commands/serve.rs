@@ -5,9 +5,9 @@ use std::io::{self, BufReader};
 use std::os::fd::{AsFd as _, BorrowedFd};
 use std::path::PathBuf;
 
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::values::{Words, one_of};
 use crate::repo::keys::rights;
 use crate::settings::values::{parse_host, parse_size};

@@ -2,13 +2,13 @@
 
 use std::collections::{HashMap, HashSet};
 
+use crate::app::choosing::{self, FilterArgs};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Outcome};
+use crate::app::{opening, replicas};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
-use crate::cli::choosing::{self, FilterArgs};
 use crate::cli::commands::drill::show::due_now;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
-use crate::cli::{opening, replicas};
 use crate::drill::due::last;
 use crate::drill::record::Drill;
 use crate::drill::saved;

@@ -1,11 +1,11 @@
 //! `lifeboat stats`: shows sizes and deduplication savings.
+use crate::app::browsing::Opened;
+use crate::app::choosing::{FilterArgs, path_of};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::browse::stats;
-use crate::cli::browsing::Opened;
-use crate::cli::choosing::{FilterArgs, path_of};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::settings::values::parse_snapshot;
 use crate::text::format;

@@ -1,12 +1,12 @@
 //! `lifeboat status`: shows the health of all backups, and a command to fix each problem.
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::schedule;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::health;
 use crate::health::picture::Health;
 use crate::health::{overview, page, screen};
+use crate::oversight::health;
 
 /// Show whether everything is backed up, checked and drilled as it should be
 ///

@@ -4,10 +4,10 @@ mod lifecycle;
 mod policy;
 mod probe;
 
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
 use crate::base::role::Role;
 use crate::cli::commands::key::ROLES;
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
 use crate::cli::values::one_of;
 use crate::settings::values::parse_host;
 

@@ -6,13 +6,13 @@ use clap::ValueEnum;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use serde_json::{Map, Value};
 
-use crate::cli::choosing::FilterArgs;
+use crate::app::choosing::FilterArgs;
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
+use crate::app::system_state::{self, StateName, parse_state};
 use crate::cli::commands::system::capture::{CaptureArgs, DiffArgs};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
+use crate::cli::system_report;
 use crate::cli::system_report::Section;
-use crate::cli::system_state::{StateName, parse_state};
-use crate::cli::{system_report, system_state};
 use crate::system::model::SystemState;
 use crate::text::report::Report;
 

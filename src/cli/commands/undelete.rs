@@ -2,12 +2,12 @@
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::{opening, replicas};
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::{opening, replicas};
 use crate::repo::keys::revoke;
 use crate::repo::snapshot::{self, Snapshot};
 use crate::repo::validity::forget::{DecisionKind, decide};

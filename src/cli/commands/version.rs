@@ -1,7 +1,7 @@
 //! `lifeboat version`: prints the version, and the repository formats that it reads.
 
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
 
 /// Print the version and the formats it reads
 ///

@@ -6,19 +6,19 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
 use crate::cli::commands::schedule;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::health;
-use crate::cli::notifying::{self, Notifications};
 use crate::health::digest::digest;
 use crate::health::picture::{Goal, Health, Problem};
 use crate::health::{news, screen};
 use crate::notify::event::{Event, Outcome as EventOutcome};
 use crate::notify::model::Rule;
 use crate::notify::notifier::Notifier;
+use crate::notifying::{self, Notifications};
+use crate::oversight::health;
 use crate::settings::values::parse_duration;
 use crate::sys::service::Service;
 use crate::text::escape;

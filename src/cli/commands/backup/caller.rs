@@ -2,19 +2,19 @@
 
 use std::cell::RefCell;
 
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::Failure;
+use crate::app::{disks, locks, opening, replicas};
 use crate::base::monitor::Interrupt;
 use crate::base::monitor::Monitor;
 use crate::cli::commands::backup::{Args, report, task};
-use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::databases;
-use crate::cli::exit::Failure;
-use crate::cli::stating::Reached;
-use crate::cli::{disks, locks, opening, replicas};
 use crate::health::record::{Figures, Record, Records};
 use crate::job::after::Done;
 use crate::job::caller::Caller;
 use crate::job::dumps::Dump;
 use crate::job::spec::{Destination, Work};
+use crate::oversight::stating::Reached;
 use crate::repo::open::prefetch::Purpose;
 use crate::settings::model::Job;
 

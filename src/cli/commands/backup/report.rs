@@ -3,15 +3,15 @@
 use std::io::Write as _;
 use std::time::Duration;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::opening;
+use crate::app::replicas::WithReplicas;
 use crate::backup::options::BackupOptions;
 use crate::backup::prepare::Resolved;
 use crate::backup::report::{BackupReport, DryRunEntry};
 use crate::backup::{Context as BackupContext, run};
 use crate::base::role::Role;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::opening;
-use crate::cli::replicas::WithReplicas;
 use crate::settings::model::Job;
 use crate::store::replicas::status::SetState;
 use crate::sys::status_line::Stdout;

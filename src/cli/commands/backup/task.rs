@@ -8,13 +8,13 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use crate::app::choosing::own_host;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::backup::options::{BackupOptions, Source};
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Clock as _;
-use crate::cli::choosing::own_host;
 use crate::cli::commands::backup::Args;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::filter::Filter;
 use crate::filter::{FilterOptions, read_exclude_file};
 use crate::job::spec;

@@ -1,10 +1,10 @@
 //! Finds the lost host whose configuration is wanted.
 
+use crate::app::choosing::own_host;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::app::published::CONFIGURATION;
 use crate::base::error_kind::ErrorKind;
-use crate::cli::choosing::own_host;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::published::CONFIGURATION;
 use crate::repo::open::Repository;
 use crate::runbook::library;
 use crate::settings::environment;

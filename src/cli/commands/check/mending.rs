@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::time::Instant;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::app::wear;
 use crate::base::error_kind::chain;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::wear;
 use crate::maintain::check::report::CheckReport;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::repair::small::mend_pairs;

@@ -2,9 +2,9 @@
 
 use std::fmt::Write as _;
 
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
 use crate::base::error_kind::ErrorKind;
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
 use crate::maintain::check::report::{CheckReport, Severity};
 use crate::notify::alarm::advice;
 use crate::repo::remedy::{Remedy, Step};

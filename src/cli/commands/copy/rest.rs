@@ -2,10 +2,10 @@
 
 use std::collections::HashSet;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::copy::{Args, Row};
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::remake::copy::CopyResult;
 use crate::repo::hosts::members;
 use crate::repo::open::Repository;

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use crate::app::browsing::Opened;
+use crate::app::choosing::FilterArgs;
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Outcome};
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
-use crate::cli::browsing::Opened;
-use crate::cli::choosing::FilterArgs;
 use crate::cli::commands::database::databases_of;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
 use crate::health::picture::ago;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;

@@ -1,11 +1,11 @@
 //! `lifeboat database list`: lists the database dumps of a snapshot.
 
+use crate::app::browsing::Opened;
+use crate::app::choosing::FilterArgs;
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Outcome};
 use crate::base::role::Role;
-use crate::cli::browsing::Opened;
-use crate::cli::choosing::FilterArgs;
 use crate::cli::commands::database::databases_of;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
 use crate::database::cluster::CONFIGURATION;
 use crate::database::manifest;
 use crate::repo::snapshot::attachment::Attachment;

@@ -4,12 +4,12 @@ use std::path::Path;
 
 use serde::Serialize;
 
+use crate::app::choosing::own_hosts;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::app::locks;
 use crate::base::time::Clock as _;
 use crate::browse::reading::Reading;
-use crate::cli::choosing::own_hosts;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::locks;
 use crate::database::cluster::recover::Recovered;
 use crate::database::manifest::Manifest;
 use crate::database::restore::{ClusterRequest, Target};
@@ -24,7 +24,6 @@ use crate::repo::wal::local::{marked, passed, unfinished_commits};
 use crate::repo::wal::locate::{Commit, Stop};
 use crate::repo::wal::log::is_stored;
 use crate::repo::wal::name::Lsn;
-
 use crate::repo::wal::target::Target as Moment;
 use crate::repo::wal::target::exact;
 use crate::sys::clock::SystemClock;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Outcome};
 use crate::cli::commands::database::moment::Reached;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
 use crate::database::cluster::recover::Recovered;
 use crate::database::manifest::Manifest;
 use crate::repo::snapshot::Snapshot;

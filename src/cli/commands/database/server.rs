@@ -5,8 +5,8 @@
 use std::fs;
 use std::path::Path;
 
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::plan::look::PATH;
 use crate::repo::snapshot::engine::Engine;
 use crate::sys::command::{Input, Invocation};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use crate::app::choosing;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::cli::commands::drill::RunArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::notifying;
 use crate::drill::boot::{self, Limits, saved};
 use crate::drill::error::DrillError;
 use crate::drill::prepare::of_snapshot;
@@ -97,7 +97,7 @@ pub fn rehearse(
 fn wishes(args: &RunArgs, original: &Original<'_>, context: &Context) -> Result<BootWishes, Failure> {
     let (snapshot, settings) = (original.snapshot, context.settings()?);
     let job = snapshot.job.as_ref().and_then(|name| settings.job.get(name));
-    let job = job.filter(|job| job.host.clone().unwrap_or_else(|| notifying::host(context)) == snapshot.host);
+    let job = job.filter(|job| job.host.clone().unwrap_or_else(|| choosing::host(context)) == snapshot.host);
     let mut wishes = job.map_or_else(|| BootWishes::of(snapshot), |job| job.boot_wishes());
     wishes.checks.extend(args.check.iter().cloned());
     Ok(wishes)

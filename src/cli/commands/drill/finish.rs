@@ -2,16 +2,17 @@
 
 use std::path::Path;
 
+use crate::app::choosing;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::time::Timestamp;
 use crate::cli::commands::drill::show::system;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::notifying::{self, Activity};
 use crate::drill::record::{Drill, SCHEMA};
 use crate::drill::report::{report, summary};
 use crate::drill::{evidence, saved};
 use crate::notify::alarm::advice;
 use crate::notify::event::Outcome as EventOutcome;
+use crate::notifying::{self, Activity};
 use crate::repo::open::Repository;
 use crate::rescue::disks::BOOT;
 use crate::rescue::record::{Finding, Rehearsal, Verdict};
@@ -22,7 +23,7 @@ const FINDINGS_LISTED_MAX: usize = 20;
 
 /// Records one rehearsal of the drill `id`, and raises its event.
 pub fn record_and_notify(one: &Rehearsal, id: &str, of_repository: &Activity, context: &Context) {
-    let own = notifying::host(context);
+    let own = choosing::host(context);
     // A job without a backup has its host only in its name.
     let job = one.job.as_ref().and_then(|name| context.settings().ok()?.job.get(name));
     let host = job.and_then(|job| job.host.as_deref()).unwrap_or(&own);

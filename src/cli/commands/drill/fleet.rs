@@ -1,16 +1,17 @@
 //! What the roster says about a drill: which hosts to leave out, whom it misses, and their objectives.
 
+use crate::app::choosing;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::app::missing_jobs::{Missing, lacking};
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
 use crate::cli::commands::drill::RunArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::missing_jobs::{Missing, lacking};
-use crate::cli::{health, notifying};
 use crate::health::objectives::Objectives;
 use crate::health::picture::title;
 use crate::health::roster::{Entry, covering, host_name};
 use crate::health::seen::NO_JOB;
+use crate::oversight::health;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::{SnapshotList, host_of};
@@ -41,7 +42,7 @@ impl Others {
         let with_cover = |entry: Entry| {
             let policies = covering(&knowledge.policies, &name, host_name(&entry.host), &entry.job);
             let is_covered =
-                policies.iter().any(|policy| policy.is_fleet) && entry.host != notifying::host(context);
+                policies.iter().any(|policy| policy.is_fleet) && entry.host != choosing::host(context);
             (entry, is_covered)
         };
         Ok(Self(knowledge.roster(&seen).into_iter().filter(is_other).map(with_cover).collect()))

@@ -3,32 +3,29 @@
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use crate::app::choosing::{self, follow_renames, read_named};
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::guarding::safeguards;
+use crate::app::missing_jobs::{Missing, is_named, undrilled};
+use crate::app::operator::{People, operator};
+use crate::app::plan_file::read;
+use crate::app::{opening, published};
 use crate::base::hex;
 use crate::base::role::Role;
-use crate::cli::choosing::follow_renames;
-use crate::cli::choosing::read_named;
 use crate::cli::commands::drill::finish::{begun, keep, record_and_notify};
 use crate::cli::commands::drill::fleet::Others;
 use crate::cli::commands::drill::show::objectives;
 use crate::cli::commands::drill::{RunArgs, boot};
-use crate::cli::commands::man::RESTORE_SCRIPT;
-use crate::cli::commands::plan::build::read;
-use crate::cli::commands::plan::operator::People;
-use crate::cli::commands::runbook::begin::operator;
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::guarding::safeguards;
-use crate::cli::missing_jobs::{Missing, is_named, undrilled};
-use crate::cli::notifying::{self, Activity};
-use crate::cli::{opening, published};
 use crate::crypto::derive::random_bytes;
 use crate::drill::error::DrillError;
 use crate::drill::prepare::{Prepared, of_plan, of_snapshot};
 use crate::drill::record::Drill;
 use crate::drill::rehearse::execute;
 use crate::drill::scratch::Scratch;
-use crate::drill::tool_less::{self, Tools};
+use crate::drill::tool_less::{self, RESTORE_SCRIPT, Tools};
 use crate::health::objectives::Objectives;
+use crate::notifying::{self, Activity};
 use crate::plan::file::model::PlanFile;
 use crate::repo::open::prefetch::Purpose;
 use crate::repo::open::{LocalPaths, Repository};
@@ -115,7 +112,7 @@ fn drill(args: &RunArgs, context: &Context, choice: &RepositoryChoice) -> Result
 /// The names of the subjects that another machine has backed up. The host's name alone does not tell, because
 /// a backup can be given any.
 fn of_other_machines(subjects: &[Subject], repository: &Repository, context: &Context) -> Vec<String> {
-    let (own, names) = (repository.machine_id(), [process::host_name(), notifying::host(context)]);
+    let (own, names) = (repository.machine_id(), [process::host_name(), choosing::host(context)]);
     let name = |subject: &Subject| {
         let Subject::Snapshot(snapshot) = subject else { return None };
         let ids = snapshot.machine.as_ref().zip(own.as_ref());
@@ -284,7 +281,7 @@ fn rehearse(
     let indexed: IndexedRepository = used.load_for_reading(Purpose::Other)?;
     let opening_seconds = begun.elapsed().as_secs_f64();
     let people = People::new(context.output, args.secret.clone());
-    let (progress, host) = (context.output.progress(), notifying::host(context));
+    let (progress, host) = (context.output.progress(), choosing::host(context));
     let seed = u64::from_le_bytes(random_bytes());
     let sample = args.sample.map(|percent| Sample { per_million: (percent * 1e4) as u32, seed });
     let rehearsing = rescue::context::Context {

@@ -4,10 +4,10 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::drill::{Format, ShowArgs, VerifyArgs};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::drill::due::{Circumstances, EVERY, due, last};
 use crate::drill::evidence::{self, Read};
 use crate::drill::record::Drill;

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::health;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::health::knowledge::Knowledge;
 use crate::health::picture::title;
 use crate::health::roster::{Entry, State, covering};
 use crate::health::seen::NO_JOB;
 use crate::maintain::retention::groups::Group;
+use crate::oversight::health;
 use crate::repo::open::Repository;
 use crate::settings::model::JobSettings;
 use crate::settings::retention::RetentionSettings;

@@ -3,18 +3,17 @@
 use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 
+use crate::app::choosing::{FilterArgs, own_host, shares_source, warn_of_other_host};
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
-use crate::cli::choosing::own_host;
-use crate::cli::choosing::{FilterArgs, shares_source, warn_of_other_host};
 use crate::cli::commands::forget::Args;
 use crate::cli::commands::forget::fleet::Others;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::fleet;
 use crate::maintain::retention::groups::{Group, group};
 use crate::maintain::retention::{Policy, Verdict, simulate, usual_gap};
+use crate::oversight::fleet;
 use crate::repo::hosts::members;
 use crate::repo::open::Repository;
 use crate::repo::read::damage;

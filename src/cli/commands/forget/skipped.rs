@@ -5,13 +5,13 @@
 
 use std::collections::BTreeMap;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::role::Role;
 use crate::cli::commands::forget::plan::GroupPlan;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::notifying::{self, Activity};
 use crate::maintain::retention::groups::Group;
 use crate::notify::event::Outcome;
+use crate::notifying::{self, Activity};
 use crate::settings::model::{Job, JobSettings};
 use crate::text::escape;
 

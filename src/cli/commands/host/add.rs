@@ -5,17 +5,18 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
+use crate::app::joining::Invitation;
+use crate::app::new_keys::{read_recipients, slot_label};
+use crate::app::{opening, replicas};
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
 use crate::cli::commands::host::{AddArgs, login};
-use crate::cli::commands::key::{read_recipients, slot_label};
 use crate::cli::commands::schedule;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
-use crate::cli::joining::Invitation;
-use crate::cli::{health, opening, replicas};
 use crate::crypto::recipients::SlotRecipient;
 use crate::crypto::x25519::Identity;
+use crate::oversight::health;
 use crate::repo::hosts;
 use crate::repo::keys::slots::NewSlot;
 use crate::repo::keys::slots::repeat::{self, Held};

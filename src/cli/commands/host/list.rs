@@ -2,17 +2,18 @@
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
+use crate::app::opening;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
-use crate::cli::{health, opening};
 use crate::health::goals::goals;
 use crate::health::knowledge::Knowledge;
 use crate::health::picture::{RepositoryHealth, ago, span};
 use crate::health::roster::{Entry, State};
 use crate::health::screen;
 use crate::health::seen::{NO_JOB, Seen};
+use crate::oversight::health;
 use crate::text::table::Table;
 
 #[derive(Serialize)]

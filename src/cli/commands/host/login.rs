@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use crate::app::exit::Failure;
 use crate::cli::commands::host::AddArgs;
-use crate::cli::exit::Failure;
 use crate::store::ssh::address::{Protocol, SshAddress};
 use crate::sys::file::read_text;
 use crate::sys::quote;

@@ -1,11 +1,12 @@
 //! `lifeboat host retire`, `pause`, `resume` and `rename`: a maintainer's signed word on whether a job is watched.
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
+use crate::app::{opening, replicas};
 use crate::base::role::Role;
 use crate::cli::commands::host::MarkArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
-use crate::cli::{health, opening, replicas};
 use crate::health::roster::{Entry, State, host_name};
+use crate::oversight::health;
 use crate::repo::hosts::notes::{self, Body, Deed, Mark};
 use crate::repo::snapshot::twins;
 use crate::schema::mistake::nearest;

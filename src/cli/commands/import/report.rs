@@ -2,12 +2,11 @@
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Outcome};
+use crate::app::{locks, replicas};
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
-use crate::cli::locks;
-use crate::cli::replicas;
 use crate::remake::import::{self, Fate};
 use crate::repo::open::Repository;
 use crate::text::{escape, format};

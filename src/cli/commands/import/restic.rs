@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
+use crate::app::opening;
+use crate::app::secrets::PassphraseSource;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::saved;
 use crate::base::time::Timestamp;
 use crate::cli::commands::import::report::{Report, Row};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
-use crate::cli::opening;
-use crate::cli::secrets::PassphraseSource;
 use crate::maintain::repair::lost_packs;
 use crate::remake;
 use crate::remake::import::restic::files::Locked;

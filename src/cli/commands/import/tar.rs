@@ -4,14 +4,14 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use crate::app::choosing::{own_host, path_of};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
+use crate::app::opening;
 use crate::base::limits;
 use crate::base::role::Role;
 use crate::base::time::{Clock as _, Timestamp};
-use crate::cli::choosing::{own_host, path_of};
 use crate::cli::commands::import::report::{Report, Row};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
-use crate::cli::opening;
 use crate::remake;
 use crate::remake::import::tar::{Archive, import};
 use crate::settings::values::{parse_host, parse_tag, parse_time};

@@ -2,16 +2,15 @@
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
+use crate::app::new_keys::{NewPassphraseArgs, read_recipients, slot_label};
+use crate::app::opening::{self, Credentials, open_with, prompts, store};
+use crate::app::replicas;
+use crate::app::secrets::PassphraseSource;
 use crate::base::role::Role;
-use crate::cli::commands::key::{
-    AddArgs, NewPassphraseArgs, PasswdArgs, RemoveArgs, read_recipients, slot_label,
-};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
-use crate::cli::kits::{self, Affected};
-use crate::cli::opening::{self, Credentials, open_with, prompts, store};
-use crate::cli::replicas;
-use crate::cli::secrets::PassphraseSource;
+use crate::cli::commands::key::{AddArgs, PasswdArgs, RemoveArgs};
+use crate::kit::{self, Affected};
 use crate::repo::config::Config;
 use crate::repo::early::{self, SigningKeys};
 use crate::repo::hosts::members;
@@ -118,7 +117,7 @@ pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
                 failure.hint(format!("key slots removed before the failure: {}", removed.join(", ")))
             }
         })?;
-        spoiled.extend(told(kits::after_removal(&name, context), context));
+        spoiled.extend(told(kit::after_removal(&name, context), context));
         removed.push(name);
     }
     for slot in &keys.unknown {
@@ -199,7 +198,7 @@ pub fn passwd(args: &PasswdArgs, context: &Context) -> CommandResult {
     let old = repository.keyring().origin();
     let new =
         change_recipient(repository.client(), repository.keyring(), old, &recipient, &prompts())?.to_string();
-    let affected = told(kits::after_passwd(old, &new, context), context);
+    let affected = told(kit::after_passwd(old, &new, context), context);
     context
         .output
         .report(&object! { schema: "lifeboat.key-passwd/1", old, new: &new, kits: &affected }, || {

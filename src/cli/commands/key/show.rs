@@ -4,13 +4,13 @@ use std::path::Path;
 
 use serde::Serialize;
 
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::opening::{self, Credentials, open_with, prompts, store};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::cli::commands::key::{ExportArgs, TrustArgs};
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::opening::{self, Credentials, open_with, prompts, store};
 use crate::repo::config::{Config, ConfigError};
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::keys::slots::certificates::certificate_of;

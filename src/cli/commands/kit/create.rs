@@ -6,24 +6,24 @@ use std::path::{Path, PathBuf};
 
 use tar::Header;
 
+use crate::app::choosing::own_host;
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::opening::{self, prompts};
+use crate::app::published::{RUNBOOKS, SiteFiles};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
-use crate::cli::choosing::own_host;
 use crate::cli::commands::kit::key::{KitKey, of_repository};
 use crate::cli::commands::kit::programs::{self, Programs};
 use crate::cli::commands::kit::{CreateArgs, page, ways};
-use crate::cli::commands::man::RESTORE_SCRIPT;
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::kits::ways::SSH_KEYS;
-use crate::cli::kits::{
+use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
+use crate::drill::tool_less::RESTORE_SCRIPT;
+use crate::kit::ways::SSH_KEYS;
+use crate::kit::{
     Archive, CREDENTIALS, FOLDER, MANIFEST, Manifest, Note, PASSPHRASE, PROGRAM, SCHEMA, SITE, not_covered,
 };
-use crate::cli::opening::{self, prompts};
-use crate::cli::published::{RUNBOOKS, SiteFiles};
-use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use crate::repo::keys::slots::list_slots;
 use crate::repo::open::Repository;
 use crate::settings;

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::cli::kits::Manifest;
-use crate::cli::published::RUNBOOKS;
+use crate::app::published::RUNBOOKS;
+use crate::kit::Manifest;
 use crate::repo::layout::host_for_key;
 use crate::settings::model::Settings;
 use crate::settings::needs::{Purpose, describe, needs};

@@ -2,19 +2,19 @@
 
 use std::path::Path;
 
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::Failure;
+use crate::app::opening::{prompts, read_passphrase};
+use crate::app::secrets::{PassphraseSource, ask_new};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::saved;
 use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
 use crate::cli::commands::kit::{KeyArgs, SharesArgs};
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::Failure;
-use crate::cli::kits::{Archive, FILE_MAX_BYTES, PASSPHRASE, Sharing};
-use crate::cli::opening::{prompts, read_passphrase};
-use crate::cli::secrets::{PassphraseSource, ask_new};
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use crate::crypto::shares::{ShareError, TypedShare, combine, generate_shares};
+use crate::kit::{Archive, FILE_MAX_BYTES, PASSPHRASE, Sharing};
 use crate::repo::keys::certificate::ANY_HOST;
 use crate::repo::keys::slots::{NewSlot, create_slot, list_slots, remove_slot};
 use crate::repo::open::Repository;

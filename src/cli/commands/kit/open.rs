@@ -4,14 +4,14 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
 use crate::base::error_kind::ErrorKind;
 use crate::base::secret::SecretText;
 use crate::cli::commands::bootstrap;
 use crate::cli::commands::kit::{OpenArgs, key, ways};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
-use crate::cli::kits::{CREDENTIALS, FILE_MAX_BYTES, FOLDER, MANIFEST, Manifest, PASSPHRASE, SITE};
 use crate::crypto::identities::IdentitySet;
+use crate::kit::{CREDENTIALS, FILE_MAX_BYTES, FOLDER, MANIFEST, Manifest, PASSPHRASE, SITE};
 use crate::settings::environment;
 use crate::settings::global::GlobalArgs;
 use crate::sys::file::{atomic_write, create_private, create_private_dir, read_bounded, remove_if_present};

@@ -5,12 +5,12 @@ use std::path::Path;
 use qrcode::QrCode;
 use qrcode::render::svg;
 
+use crate::app::context::Context;
 use crate::base::secret::SecretText;
 use crate::cli::commands::kit::key::KitKey;
 use crate::cli::commands::kit::programs;
-use crate::cli::commands::runbook::services::people;
-use crate::cli::context::Context;
-use crate::cli::kits::{FILE_MAX_BYTES, FOLDER, Manifest, PROGRAM};
+use crate::kit::{FILE_MAX_BYTES, FOLDER, Manifest, PROGRAM};
+use crate::notifying::people::people;
 use crate::runbook::show::{on_paper, paper};
 use crate::runbook::{library, read};
 use crate::settings;

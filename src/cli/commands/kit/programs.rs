@@ -6,9 +6,9 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
-use crate::cli::exit::Failure;
-use crate::cli::kits::{FOLDER, PROGRAM, SCHEMA};
+use crate::kit::{FOLDER, PROGRAM, SCHEMA};
 use crate::sys::error::SysError;
 use crate::sys::file::read_bounded;
 use crate::text::escape;

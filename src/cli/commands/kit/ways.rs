@@ -9,15 +9,15 @@ use std::time::Duration;
 
 use zeroize::Zeroizing;
 
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::Failure;
+use crate::app::opening::prompts;
 use crate::base::error_kind::ErrorKind;
 use crate::base::secret::SecretText;
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::Failure;
-use crate::cli::kits::ways::{SSH_KEYS, Server, Way};
-use crate::cli::kits::{Archive, FILE_MAX_BYTES, Manifest};
-use crate::cli::opening::prompts;
 use crate::crypto::identities::IdentitySet;
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
+use crate::kit::ways::{SSH_KEYS, Server, Way};
+use crate::kit::{Archive, FILE_MAX_BYTES, Manifest};
 use crate::store::place::{self, Place};
 use crate::store::ssh::SshTuning;
 use crate::store::ssh::address::SshAddress;

@@ -3,17 +3,17 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Outcome};
+use crate::app::{locks, opening};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::commands::lock::AuditArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
-use crate::cli::notifying::Activity;
-use crate::cli::{locks, opening};
 use crate::maintain::lock::audit::{self, Cover, PlaceAudit, Question, SnapshotCover};
 use crate::maintain::lock::chosen::ChosenSnapshots;
 use crate::maintain::lock::references::References;
 use crate::maintain::lock::{self, LockError, Place};
+use crate::notifying::Activity;
 use crate::repo::census::kept::Kept;
 use crate::repo::census::take;
 use crate::text::{escape, format};

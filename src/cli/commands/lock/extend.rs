@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Outcome};
+use crate::app::{locks, opening};
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::{PackName, SnapshotId};
 use crate::base::role::Role;
 use crate::cli::commands::lock::ExtendArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
-use crate::cli::{locks, opening};
 use crate::maintain::lock::chosen::ChosenSnapshots;
 use crate::maintain::lock::extend::{self, ExtendPlan, Extended, ObjectFailure};
 use crate::maintain::lock::references::References;

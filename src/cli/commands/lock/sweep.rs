@@ -2,13 +2,13 @@
 
 use serde::Serialize;
 
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::stranger::Stranger;
+use crate::app::{locks, opening};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::commands::lock::SweepArgs;
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::stranger::Stranger;
-use crate::cli::{locks, opening};
 use crate::maintain::collect::replicas;
 use crate::maintain::lock::extend::ObjectFailure;
 use crate::maintain::lock::{self, Place};

@@ -5,16 +5,17 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
+use crate::app::choosing;
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::notify::CallTreeArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::notifying::{self, Notifications};
 use crate::notify::entry::{Entry, State};
 use crate::notify::error::NotifyError;
 use crate::notify::event::{Action, Event, EventId, Outcome as EventOutcome};
 use crate::notify::model::Named;
 use crate::notify::notifier::Notifier;
+use crate::notifying::Notifications;
 use crate::text::table::Table;
 use crate::text::{escape, format};
 
@@ -41,7 +42,7 @@ pub fn run(args: &CallTreeArgs, context: &Context) -> CommandResult {
     let contacts = contacts(args, &notifications)?;
     let notifier = notifications.notifier()?;
     let interrupt = context.interrupt()?;
-    let host = notifying::host(context);
+    let host = choosing::host(context);
     let mut events: Vec<(String, EventId)> = Vec::new();
     for contact in contacts {
         let title = format!("Drill of the contact list of {host}");

@@ -1,13 +1,13 @@
 //! `lifeboat notify digest`: one message about all hosts, which `watch` sends daily.
 
+use crate::app::context::Context;
+use crate::app::exit::CommandResult;
 use crate::cli::commands::notify::{DigestArgs, outbox, outcome_of};
 use crate::cli::commands::status;
-use crate::cli::context::Context;
-use crate::cli::exit::CommandResult;
-use crate::cli::notifying::{self, Notifications};
 use crate::health::digest::digest;
 use crate::notify::entry::Entry;
 use crate::notify::event::Action;
+use crate::notifying::{self, Notifications};
 use crate::text::escape;
 
 pub fn run(args: &DigestArgs, context: &Context) -> CommandResult {

@@ -4,14 +4,14 @@ use std::fmt::Write as _;
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::cli::commands::notify::{OutboxAction, OutboxArgs};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::notifying::Notifications;
 use crate::notify::disabled::Disabled;
 use crate::notify::entry::{Delivery, Entry, State};
 use crate::notify::error::NotifyError;
 use crate::notify::notifier::Notifier;
+use crate::notifying::Notifications;
 use crate::text::table::Table;
 use crate::text::zone::Zone;
 use crate::text::{escape, format};

@@ -2,15 +2,16 @@
 
 use serde::Serialize;
 
+use crate::app::choosing;
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::notify::TestArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::notifying::{self, CliSecrets, Notifications};
 use crate::notify::channel::{Attempt, Message, Verdict};
 use crate::notify::event::{Action, Event, Outcome as EventOutcome};
 use crate::notify::model::{Contact, Named};
 use crate::notify::template::words;
+use crate::notifying::{CliSecrets, Notifications};
 use crate::text::escape;
 use crate::text::table::Table;
 
@@ -123,7 +124,7 @@ fn attempt(
         return answer(false, Some("there is no such channel".into()));
     };
     let now = crate::base::time::Clock::now(&crate::sys::clock::SystemClock);
-    let host = notifying::host(context);
+    let host = choosing::host(context);
     let title = format!("Test from lifeboat on {host}");
     let text = format!("If you can read this, the channel `{name}` works.");
     let event = Event::new(now, &host, "test", EventOutcome::Notice, name, title).with_text(text);

@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Outcome};
+use crate::app::operator::People;
+use crate::app::{choosing, guarding, opening};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::commands::plan::ApplyArgs;
 use crate::cli::commands::plan::build::of_file;
-use crate::cli::commands::plan::operator::People;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
-use crate::cli::notifying::{self, Activity};
-use crate::cli::{guarding, opening};
+use crate::notifying::{self, Activity};
 use crate::plan::apply::context::{Context as RunContext, Options};
 use crate::plan::apply::record::{Outcome as RunOutcome, RunRecord};
 use crate::plan::apply::{apply, choose};
@@ -62,7 +62,7 @@ fn execute(
     let repository = opening::able(context, None, Role::Restorer, "restoring files")?;
     let indexed = repository.load_for_reading(Purpose::Other)?;
     let safeguards = guarding::safeguards(&choice, context)?;
-    let host = notifying::host(context);
+    let host = choosing::host(context);
     let people = People::new(context.output, args.secret.clone());
     let progress = context.output.progress();
     let run_context = RunContext {

@@ -2,27 +2,23 @@
 
 use std::path::Path;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::plan_file::read;
+use crate::app::{choosing, guarding, opening};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::commands::plan::BuildArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::{choosing, guarding, opening};
 use crate::plan::apply::cut_off::cut_off;
 use crate::plan::apply::keep::PLANS_KEPT;
 use crate::plan::apply::record::history;
 use crate::plan::artefact::{Plan, Step};
 use crate::plan::build::{Context as BuildContext, build, hash};
 use crate::plan::explain::{cold, estimate, judgements};
-use crate::plan::file::check::{check, warnings};
 use crate::plan::file::model::PlanFile;
 use crate::plan::saved;
 use crate::repo::open::prefetch::Purpose;
-use crate::schema::mistake;
-use crate::sys::file::read_text;
 use crate::text::{escape, format};
-
-const FILE_MAX_BYTES: u64 = 4 << 20;
 
 pub fn run(args: &BuildArgs, context: &Context) -> CommandResult {
     args.trust.apply(context);
@@ -100,22 +96,6 @@ fn made(source: &str, file: &PlanFile, context: &Context) -> Result<Plan, Failur
         ));
     }
     Ok(plan)
-}
-
-pub fn read(path: &Path, context: &Context) -> Result<(String, PlanFile), Failure> {
-    let source = read_text(path, FILE_MAX_BYTES).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
-    let shown = escape::path(path);
-    let mistakes = match check(&source) {
-        Ok(file) => {
-            warnings(&source).iter().for_each(|warning| context.output.warning(&warning.in_a_line(path)));
-            return Ok((source, file));
-        }
-        Err(mistakes) => mistakes,
-    };
-    let told: Vec<String> =
-        mistakes.iter().map(|mistake| mistake.for_people(path, context.output.style)).collect();
-    let count = mistake::count(&mistakes);
-    Err(Failure::usage(format!("the plan file {shown} has {count}\n{}", told.concat().trim_end())))
 }
 
 fn summary(plan: &Plan) -> String {

@@ -1,13 +1,13 @@
 //! `lifeboat plan init`: writes a plan file for a snapshot.
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Outcome};
+use crate::app::system_state::{self, StateName};
+use crate::app::{choosing, opening};
 use crate::base::monitor::Silent;
 use crate::base::role::Role;
 use crate::browse::reading::Reading;
 use crate::cli::commands::plan::InitArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
-use crate::cli::system_state::StateName;
-use crate::cli::{choosing, opening, system_state};
 use crate::plan::file::model::TargetKind;
 use crate::plan::init::{Context as Origin, write};
 use crate::repo::layout;

@@ -4,13 +4,13 @@ use std::path::Path;
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::opening;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::commands::plan::RunsArgs;
 use crate::cli::commands::plan::apply::summary;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::opening;
 use crate::plan::apply::cut_off::{InterruptedRun, cut_off};
 use crate::plan::apply::evidence;
 use crate::plan::apply::record::directory;

@@ -1,12 +1,11 @@
 //! `lifeboat plan show`, `diff` and `verify`: show a plan, compare plans, check that a plan is still valid.
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::{guarding, opening};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::commands::plan::{DiffArgs, Format, ShowArgs, VerifyArgs, runs};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::guarding;
-use crate::cli::opening;
 use crate::plan::apply::keep;
 use crate::plan::disks;
 use crate::plan::verify::changes;

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::maintain::recover::history::History;
 use crate::maintain::recover::plan::Plan;
 use crate::repo::hosts::members::Notes;

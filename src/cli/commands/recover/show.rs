@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::{Clock as _, Timestamp};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
 use crate::maintain::check::report::Severity;
 use crate::maintain::lock::extend::ObjectFailure;
 use crate::maintain::recover::apply::{Copied, Recovered};

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::app::{opening, replicas};
 use crate::cli::commands::replica::status;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::{opening, replicas};
 use crate::maintain::replicas::heal::heal;
 use crate::repo::config::site::{Site, recognise};
 use crate::repo::keys::slots::removal;

@@ -1,9 +1,9 @@
 //! Human-readable output of `lifeboat repair`: its plan, and what it has done.
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Outcome};
 use crate::cli::commands::check::mending;
 use crate::cli::commands::repair::copies::Copies;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
 use crate::maintain::check::report::{CheckReport, Finding, Severity};
 use crate::maintain::repair::RepairReport;
 use crate::repo::remedy::Remedy;

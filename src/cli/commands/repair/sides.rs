@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::cli::browsing::remember_damage;
+use crate::app::browsing::remember_damage;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::cli::commands::check::mending;
 use crate::cli::commands::repair::Args;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::maintain::check::report::CheckReport;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::sides::mend::{MendReport, Reach};

@@ -2,12 +2,12 @@
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::monitor::Event;
 use crate::browse::reading::Reading;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::remake;
 use crate::remake::error::RemakeError;
 use crate::remake::rebuild::Losses;

@@ -1,11 +1,11 @@
 //! `lifeboat replica add`, `heal` and `verify`: former names of what `sync` and `status` do, with documents
 //! and exit statuses of their own.
 
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::opening;
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::replica::{SyncArgs, status, sync};
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::opening;
 use crate::health::record::Figures;
 use crate::store::replicas::compare::Depth;
 use crate::store::replicas::spec::{self, PRIMARY, ReplicaSpec, Role};

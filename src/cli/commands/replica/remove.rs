@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::{opening, replicas};
 use crate::base::error_kind::ErrorKind;
 use crate::base::hex;
 use crate::cli::commands::replica::{RemoveArgs, status};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::{opening, replicas};
 use crate::crypto::derive::random_bytes;
 use crate::repo::census::clearance::{Clearance, Redundant};
 use crate::store::client::Client;

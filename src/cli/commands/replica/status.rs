@@ -2,11 +2,11 @@
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::{opening, replicas};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::{opening, replicas};
 use crate::health::record::{Figures, Replica};
 use crate::maintain::needs;
 use crate::maintain::needs::Needs;

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::{opening, replicas};
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::monitor::Event;
 use crate::base::role::Role;
 use crate::cli::commands::replica::{SyncArgs, status};
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::{opening, replicas};
 use crate::health::record::{Figures, Replica};
 use crate::maintain::needs;
 use crate::maintain::replicas::heal::{Healed, heal};

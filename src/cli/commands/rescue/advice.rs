@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::monitor::Silent;
 use crate::base::time::Timestamp;
 use crate::browse::cat::cat;
@@ -11,8 +13,6 @@ use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
 use crate::browse::walk::look_up;
 use crate::cli::commands::database::server::how_to_start;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::drill::record::Drill;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;

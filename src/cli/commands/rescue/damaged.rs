@@ -1,9 +1,9 @@
 //! Damaged snapshots: a rescue falls back to older snapshots and notes this in its record.
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::browse::choosing::leave_unreadable;
 use crate::cli::commands::rescue::ask::Asked;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::plan::files::reading;
 use crate::repo::layout::host_for_key;
 use crate::repo::read::IndexedRepository;

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::rescue::ask::Asked;
 use crate::cli::commands::rescue::{Args, damaged, hosts, show};
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::drill::record::Drill;
 use crate::plan::apply::cut_off::cut_off;
 use crate::plan::artefact::Plan;

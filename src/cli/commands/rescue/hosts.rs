@@ -5,6 +5,11 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::app::choosing;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::app::guarding::safeguards;
+use crate::app::operator::{People, operator};
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::hex;
 use crate::base::setbacks;
@@ -12,14 +17,8 @@ use crate::base::time::Clock as _;
 use crate::cli::commands::database::server::how_to_start;
 use crate::cli::commands::drill::finish::begun;
 use crate::cli::commands::drill::show::objectives;
-use crate::cli::commands::plan::operator::People;
 use crate::cli::commands::rescue::ask::Asked;
 use crate::cli::commands::rescue::{damaged, room, show};
-use crate::cli::commands::runbook::begin::operator;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::guarding::safeguards;
-use crate::cli::notifying;
 use crate::crypto::derive::random_bytes;
 use crate::drill::error::DrillError;
 use crate::drill::record::Drill;
@@ -55,7 +54,7 @@ pub fn within<T>(
     secrets: &[(String, PathBuf)],
     act: impl FnOnce(&rescue::context::Context<'_>) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    let (state_dir, host) = (context.state_dir()?, notifying::host(context));
+    let (state_dir, host) = (context.state_dir()?, choosing::host(context));
     let people = People::new(context.output, secrets.into());
     let progress = context.output.progress();
     let done = act(&rescue::context::Context {

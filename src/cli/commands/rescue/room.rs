@@ -7,9 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::cli::commands::rescue::show::space;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::plan::artefact::Plan;
 use crate::plan::look::{LOADED_TIMES, existing};
 use crate::repo::snapshot::choose::SnapshotList;

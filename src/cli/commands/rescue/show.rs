@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::time::Clock as _;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::plan::artefact::{Plan, Work};
 use crate::plan::changes::overwritten;
 use crate::plan::explain::estimate;

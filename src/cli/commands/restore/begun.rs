@@ -6,12 +6,12 @@
 
 use std::path::PathBuf;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::browse::reading::Reading;
 use crate::cli::commands::restore::{Args, options};
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::name::Base;
 use crate::repo::snapshot::choose::{SnapshotList, describe, series};

@@ -3,17 +3,17 @@
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
+use crate::app::browsing::{followed, remember_met};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::guarding;
+use crate::app::hints::DAMAGE_HINT;
+use crate::app::operator::People;
 use crate::base::error_kind::ErrorKind;
 use crate::browse::error::BrowseError;
 use crate::browse::reading::Reading;
 use crate::browse::row::kind_word;
-use crate::cli::browsing::{followed, remember_met};
-use crate::cli::commands::plan::operator::People;
 use crate::cli::commands::restore::Args;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::guarding;
-use crate::cli::hints::DAMAGE_HINT;
 use crate::plan::apply::context::Operator as _;
 use crate::plan::disks::{Candidate, identity_of, signatures};
 use crate::repo::snapshot::Snapshot;

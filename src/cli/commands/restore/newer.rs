@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::restore::Args;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::restore::plan::RestorePlan;
 use crate::sys::terminal;
 use crate::text::{escape, format};

@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 use std::io;
 use std::time::Duration;
 
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
-use crate::cli::hints::DAMAGE_HINT;
-use crate::cli::replicas::WithReplicas;
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Outcome};
+use crate::app::hints::DAMAGE_HINT;
+use crate::app::replicas::WithReplicas;
 use crate::restore::databases::in_use;
 use crate::restore::plan::RestorePlan;
 use crate::restore::plan::items::Action;

@@ -7,11 +7,11 @@
 
 use std::collections::BTreeSet;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
 use crate::base::error_kind::ErrorKind;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
-use crate::cli::notifying::{self, Activity, EventSender};
 use crate::notify::event::{Outcome, Severity};
+use crate::notifying::{self, Activity, EventSender};
 use crate::runbook::engine::Reached;
 use crate::runbook::record::{Mode, RunEnd, StepEnd};
 use crate::runbook::state::{Progress, RunState};

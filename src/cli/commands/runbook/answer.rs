@@ -5,17 +5,17 @@
 
 use std::path::PathBuf;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::operator::operator;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::commands::runbook::announce;
 use crate::cli::commands::runbook::archive::archive;
-use crate::cli::commands::runbook::begin::operator;
 use crate::cli::commands::runbook::services::close_questions;
 use crate::cli::commands::runbook::status::of_repository;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::notifying::Notifications;
+use crate::notifying::Notifications;
 use crate::runbook::answer::{find_step, judge, leave};
 use crate::runbook::error::RunbookError;
 use crate::runbook::record::{Answer, FileEvidence, OperatorAction, Record, RunEnd};

@@ -1,9 +1,9 @@
 //! A run's use of the repository, which stores its evidence and the claims on runbooks.
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::app::{choosing, opening};
 use crate::base::role::Role;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::{notifying, opening};
 use crate::runbook::claims::Claim;
 use crate::runbook::error::RunbookError;
 use crate::runbook::evidence::Archive;
@@ -74,7 +74,7 @@ pub fn archive(context: &Context, role: Role) -> Result<Option<Archive>, Failure
     }
     let repository = opening::repository(context, None, role)?;
     let keyring = repository.keyring().clone();
-    let host = keyring.host_or(&notifying::host(context));
+    let host = keyring.host_or(&choosing::host(context));
     Ok(Some(Archive { client: repository.client().clone(), keyring, host }))
 }
 

@@ -5,6 +5,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use crate::app::choosing;
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::operator::operator;
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Interrupt;
 use crate::base::time::Clock as _;
@@ -16,10 +20,8 @@ use crate::cli::commands::runbook::library::{DirArgs, dir};
 use crate::cli::commands::runbook::prepare::{dry_run, inputs};
 use crate::cli::commands::runbook::services::CliServices;
 use crate::cli::commands::runbook::view::{View, listen, waiting_lines};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::notifying;
 use crate::cli::values::{Words, one_of};
+use crate::notifying;
 use crate::repo::objects::evidence::EvidenceError;
 use crate::runbook::engine::{Context as RunContext, Reached, execute};
 use crate::runbook::error::RunbookError;
@@ -30,8 +32,6 @@ use crate::runbook::state::RunState;
 use crate::runbook::{library, lint, read};
 use crate::sys::clock::SystemClock;
 use crate::sys::journal::Journal;
-use crate::sys::meta::owners::Owners;
-use crate::sys::process;
 use crate::text::escape;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -68,11 +68,6 @@ const MODES: &Words<Mode> = &[
 /// Polling interval for the repository and for messages.
 const ATTEND_EVERY: Duration = Duration::from_secs(2);
 
-pub fn operator(name: Option<&String>) -> String {
-    let user = || Owners::new().user_name(process::own_ids().0).map(|name| name.to_string());
-    name.cloned().or_else(user).unwrap_or_else(|| process::own_ids().0.to_string())
-}
-
 pub fn run(args: &RunArgs, context: &Context) -> CommandResult {
     let dir = dir(&args.place, context)?;
     let texts = library::closure(&args.runbook, &dir)?;
@@ -94,7 +89,7 @@ pub fn run(args: &RunArgs, context: &Context) -> CommandResult {
         inputs,
         mode: args.mode,
         operator: operator(args.execution.name.as_ref()),
-        host: notifying::host(context),
+        host: choosing::host(context),
         tool: format!("lifeboat {}", env!("CARGO_PKG_VERSION")),
     };
     if args.dry_run {

@@ -4,13 +4,13 @@ use std::path::Path;
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::{choosing, opening};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::saved;
 use crate::cli::commands::runbook::library::{DirArgs, NamesArgs, dir};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::{notifying, opening};
 use crate::repo::objects::evidence::EvidenceError;
 use crate::repo::open::Repository;
 use crate::runbook::{library, lint};
@@ -63,7 +63,7 @@ pub fn publish(args: &NamesArgs, context: &Context) -> CommandResult {
     }
     let repository = opening::repository(context, None, Role::Restorer)?;
     let keyring = repository.keyring();
-    let host = keyring.host_or(&notifying::host(context));
+    let host = keyring.host_or(&choosing::host(context));
     let mut rows = Vec::new();
     for name in names {
         let Some(text) = texts.get(&name) else { continue };

@@ -2,12 +2,12 @@
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::cli::commands::runbook::archive::archive;
 use crate::cli::commands::runbook::status::of_repository;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::runbook::runs::{Read, Runs};
 use crate::runbook::state::between;
 use crate::text::format;

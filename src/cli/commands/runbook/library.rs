@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::values::{Words, one_of};
+use crate::notifying::people::people;
 use crate::runbook::error::RunbookError;
 use crate::runbook::model::Runbook;
 use crate::runbook::runs::Runs;
@@ -274,7 +275,7 @@ pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
             steps: &planned,
         });
     }
-    let people = super::services::people(context);
+    let people = people(context);
     deliver(&render(&runbook, &planned, &people, args.format), args.output.as_deref(), context)
 }
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
 use crate::runbook::engine::plan;
 use crate::runbook::model::Runbook;
 use crate::runbook::read;

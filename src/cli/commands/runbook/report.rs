@@ -2,14 +2,14 @@
 
 use std::path::PathBuf;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::commands::runbook::archive::archive;
 use crate::cli::commands::runbook::library::deliver;
 use crate::cli::commands::runbook::resume::warn_of;
 use crate::cli::commands::runbook::status::find;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::runbook::read;
 use crate::runbook::report::{Report, document, report};
 use crate::runbook::runs::{Runs, understand};

@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use crate::app::choosing;
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
+use crate::app::operator::operator;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::commands::runbook::archive::{
     ExecutionArgs, archive, archive_of_run, claim, expect_same_repository,
 };
-use crate::cli::commands::runbook::begin::{go, operator};
+use crate::cli::commands::runbook::begin::go;
 use crate::cli::commands::runbook::library::{DirArgs, dir};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
-use crate::cli::notifying;
 use crate::repo::keys::certificate::Certificate;
 use crate::runbook::answer::{find_step, judge, leave};
 use crate::runbook::evidence::{Archive, Fetched};
@@ -68,8 +69,8 @@ pub fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
         expect_same_repository(context, &runs, &run)?;
     }
     let now = context.clock.now();
-    let opened = runs.resume(&run, &by, &notifying::host(context), now)?;
-    let header = Header { operator: by.clone(), host: notifying::host(context), ..read.state.header };
+    let opened = runs.resume(&run, &by, &choosing::host(context), now)?;
+    let header = Header { operator: by.clone(), host: choosing::host(context), ..read.state.header };
     let passed_over = claim(context, archive.as_ref(), &header, args.take_over, args.reason.as_ref())?;
     // Always record a takeover, even if the other host held no claim or shares this machine's name.
     let taken_over = || Record::PassedOver {

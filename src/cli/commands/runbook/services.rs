@@ -7,25 +7,25 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::app::choosing::host;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::duration::spell;
 use crate::base::error_kind::chain;
 use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::notifying::{CliSecrets, Notifications, host};
 use crate::notify::channel::Secrets as _;
 use crate::notify::entry::{Acknowledgement, Entry, State};
 use crate::notify::event::{Action, Event, EventId, Link, Outcome, Severity};
 use crate::notify::model::{Named, SecretSource};
 use crate::notify::route::call_order;
+use crate::notifying::{CliSecrets, Notifications};
 use crate::runbook::answer::leave;
 use crate::runbook::link::{Grant, Links};
 use crate::runbook::model::EvidenceForm;
 use crate::runbook::record::{Answer, AskKind, OperatorAction};
 use crate::runbook::runs::Runs;
 use crate::runbook::services::{Delivery, Message, OpenQuestion, Services};
-use crate::runbook::show::Person;
 use crate::runbook::state::RunState;
 use crate::settings::environment;
 use crate::sys::clock::SystemClock;
@@ -48,22 +48,6 @@ pub fn recipients(context: &Context) -> Option<BTreeSet<String>> {
     let notifications = Notifications::open(context).ok()?;
     let names: BTreeSet<String> = notifications.directory.names().into_iter().map(str::to_owned).collect();
     (!names.is_empty() || !context.settings().ok()?.repository.is_empty()).then_some(names)
-}
-
-/// The groups, then the contacts, that a runbook can name, with their contact details.
-pub fn people(context: &Context) -> Vec<Person> {
-    let Ok(notifications) = Notifications::open(context) else { return Vec::new() };
-    let groups = notifications.directory.groups.iter().map(|(name, group)| {
-        let how = if group.on_call { ", one after the other" } else { "" };
-        Person { name: name.clone(), how: format!("{}{how}", group.members.join(", ")) }
-    });
-    let contacts = notifications.directory.contacts.iter().map(|(name, contact)| {
-        let phone = contact.phone.as_ref().map(|phone| format!("telephone {phone}"));
-        let parts = [contact.full_name.clone(), phone, contact.email.clone()];
-        let parts: Vec<String> = parts.into_iter().flatten().collect();
-        Person { name: name.clone(), how: parts.join(", ") }
-    });
-    groups.chain(contacts).collect()
 }
 
 /// A message that can also be acknowledged through its channel.

@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::commands::runbook::archive::archive;
 use crate::cli::commands::runbook::resume::warn_of;
 use crate::cli::commands::runbook::view::{View, waiting_lines};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::runbook::error::RunbookError;
 use crate::runbook::record::Entry;
 use crate::runbook::report::line;

@@ -12,9 +12,9 @@ use std::time::{Duration, Instant};
 
 use unicode_width::UnicodeWidthStr as _;
 
+use crate::app::output::Output;
 use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::commands::runbook::services::commands_for;
-use crate::cli::output::Output;
 use crate::runbook::answer::{find_step, judge, leave};
 use crate::runbook::record::{Answer, Ask, Entry, OperatorAction, Record};
 use crate::runbook::report::line;

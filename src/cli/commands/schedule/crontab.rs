@@ -3,8 +3,8 @@
 use std::io;
 use std::process::Command;
 
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
-use crate::cli::exit::Failure;
 use crate::schedule::files::{MARK, program_of};
 use crate::sys::command::{Input, Invocation};
 

@@ -5,14 +5,14 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
+use crate::app::context::Context;
+use crate::app::disks;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::schedule::crontab::Crontab;
 use crate::cli::commands::schedule::place::Place;
 use crate::cli::commands::schedule::tasks::plain;
 use crate::cli::commands::schedule::{PlaceArgs, installed, is_selected, last_valid, needs, repository_of};
-use crate::cli::context::Context;
-use crate::cli::disks;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::schedule::files::{MARK, Task};
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write_with, create_private_dir};

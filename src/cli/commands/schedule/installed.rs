@@ -6,7 +6,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::cli::context::Context;
+use crate::app::context::Context;
 use crate::sys::file::create_private_dir;
 
 fn dir(context: &Context) -> Option<PathBuf> {

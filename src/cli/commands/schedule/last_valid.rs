@@ -2,7 +2,7 @@
 //!
 //! The copy is used only for notifications. No task runs from it, because its policy may be out of date.
 
-use crate::cli::context::Context;
+use crate::app::context::Context;
 use crate::settings;
 use crate::sys::file::{atomic_write, create_private_dir};
 

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::kits;
+use crate::kit;
 use crate::schedule::files::Task;
 use crate::settings::environment;
 
@@ -34,7 +34,7 @@ pub fn warn(tasks: &[&Task], has_credentials: bool, context: &Context) -> Result
                 "has no key, and scheduled runs cannot prompt for one: add identity_file or passphrase_file",
             );
         }
-        if kits::is_only_key(repository) {
+        if kit::is_only_key(repository) {
             warn("opens only with the passphrase in the kit: `lifeboat setup` gives this machine a key");
         }
         let mut urls = repository.replica.iter().map(|replica| &replica.url).chain([&repository.url]);
@@ -42,7 +42,7 @@ pub fn warn(tasks: &[&Task], has_credentials: bool, context: &Context) -> Result
             warn("will not get AWS_ACCESS_KEY_ID from this shell: put the key into ~/.aws/credentials");
         }
     }
-    if environment::own_program().is_ok_and(|program| kits::is_unpacked(&program)) {
+    if environment::own_program().is_ok_and(|program| kit::is_unpacked(&program)) {
         context.output.warning(
             "the schedule runs the program in the kit: before you delete the kit, copy the program to \
              /usr/local/bin, and run `lifeboat schedule install`",

@@ -4,13 +4,13 @@ use std::fs::{self};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::app::context::Context;
+use crate::app::disks;
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::schedule::crontab::Crontab;
 use crate::cli::commands::schedule::{PlaceArgs, installed, settled};
-use crate::cli::context::Context;
-use crate::cli::disks;
-use crate::cli::exit::Failure;
-use crate::cli::notifying::{self, Activity};
+use crate::notifying::{self, Activity};
 use crate::schedule::files::{
     Installation, MARK, Rights, Scheduler, Task, configuration_of, is_guest, program_of,
 };

@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::duration::spell;
 use crate::cli::commands::schedule::settled;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::health;
 use crate::health::objectives::Objectives;
+use crate::oversight::health;
 use crate::schedule::calendar::{Calendar, FORGET_DAILY, FORGET_WEEKLY, within};
 use crate::schedule::files::{Rights, Task, WATCH};
 use crate::settings::fleet::FleetSettings;

@@ -4,12 +4,12 @@
 
 use std::path::Path;
 
+use crate::app::context::{Context, ON_TRIAL};
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::schedule::PlaceArgs;
 use crate::cli::commands::schedule::place::Place;
 use crate::cli::commands::schedule::tasks::tasks;
-use crate::cli::context::{Context, ON_TRIAL};
-use crate::cli::exit::Failure;
 use crate::schedule::files::{CRON_PATH, Scheduler, Task};
 use crate::settings::environment;
 use crate::sys::child::Ending;

@@ -3,10 +3,10 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::setup::call::invocation;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::settings::environment;
 use crate::settings::model::Settings;
 use crate::store::s3::options::{S3Options, with_option};

@@ -2,8 +2,8 @@
 
 use std::ffi::OsString;
 
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::settings::environment;
 use crate::sys::command::{Finished, Input, Invocation};
 

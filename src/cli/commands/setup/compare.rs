@@ -11,11 +11,11 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::app::scratch::Scratch;
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::setup::call::{call, invocation};
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::scratch::Scratch;
 use crate::health::record::Records;
 use crate::sys::child::Ending;
 use crate::sys::command::{Finished, Input};

@@ -2,15 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::Failure;
+use crate::app::joining::Invitation;
+use crate::app::opening::{self, Credentials};
+use crate::app::secrets::{OtherKeys, PassphraseSource};
 use crate::base::role::Role;
 use crate::cli::commands::setup::work::{OwnKey, Step, Work};
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::Failure;
-use crate::cli::joining::Invitation;
-use crate::cli::opening::{self, Credentials};
-use crate::cli::secrets::{OtherKeys, PassphraseSource};
-use crate::cli::stating;
 use crate::crypto::identities::IdentitySet;
+use crate::oversight::stating;
 use crate::repo::config::fingerprint;
 use crate::repo::keys::certificate::ANY_HOST;
 use crate::repo::keys::keyring::Keyring;

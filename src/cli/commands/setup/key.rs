@@ -6,19 +6,20 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use crate::app::choosing::own_host;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::app::new_keys::{read_recipients, slot_label};
+use crate::app::opening;
+use crate::app::secrets::PassphraseSource;
 use crate::base::role::Role;
 use crate::base::saved;
 use crate::base::secret::SecretText;
-use crate::cli::choosing::own_host;
 use crate::cli::commands::bootstrap::destination;
-use crate::cli::commands::key::{read_recipients, slot_label};
 use crate::cli::commands::setup::answers::quoted;
 use crate::cli::commands::setup::work::{OwnKey, Step, Work};
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::secrets::PassphraseSource;
-use crate::cli::{kits, opening};
 use crate::crypto::x25519::Identity;
+use crate::kit;
 use crate::repo::keys::certificate::ANY_HOST;
 use crate::repo::keys::slots::{NewSlot, create_slot};
 use crate::runbook::library;
@@ -41,7 +42,7 @@ pub fn in_use(settings: &Settings) -> impl Iterator<Item = (&String, &Repository
 pub fn missing(new: &[&String], context: &Context) -> Result<Vec<Step>, Failure> {
     let mut lost: BTreeMap<OwnKey, Vec<String>> = BTreeMap::new();
     for (name, repository) in in_use(context.settings()?) {
-        let needs_kit = kits::is_only_key(repository);
+        let needs_kit = kit::is_only_key(repository);
         if new.contains(&name) || !(needs_kit || repository.has_lost_keys()) {
             continue;
         }
@@ -114,7 +115,7 @@ pub fn replace(key: &OwnKey, names: &[String], context: &Context) -> Result<(), 
 
 /// Removes the `passphrase_file` that `kit open` added, so that the configuration uses `identity`.
 fn leave_kit(repository: &RepositorySettings, identity: &Path, context: &Context) -> Result<(), Failure> {
-    let Some(file) = repository.passphrase_file.as_ref().filter(|file| kits::is_unpacked(file)) else {
+    let Some(file) = repository.passphrase_file.as_ref().filter(|file| kit::is_unpacked(file)) else {
         return Ok(());
     };
     let path = destination(context)?;

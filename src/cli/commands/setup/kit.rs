@@ -3,15 +3,15 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use crate::cli::choosing::own_host;
+use crate::app::choosing::own_host;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::app::opening;
+use crate::app::secrets::OtherKeys;
 use crate::cli::commands::setup::Args;
 use crate::cli::commands::setup::answers::Answers;
 use crate::cli::commands::setup::work::{OwnKey, Step, Work};
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::kits::{self, Archive, Note};
-use crate::cli::opening;
-use crate::cli::secrets::OtherKeys;
+use crate::kit::{self, Archive, Note};
 use crate::repo::open::stores::Expect;
 use crate::settings::model::JobSettings;
 use crate::sys::file::{absolute, atomic_write, create_private_dir};
@@ -72,7 +72,7 @@ fn place_apart(answers: Option<&Answers>, context: &Context) -> Result<Option<Pa
         .environment
         .path("HOME")
         .filter(|home| home.is_dir() && !is_in_source(home, answers, context));
-    let name = format!("{}-{}.tar", kits::FOLDER, own_host(context)?);
+    let name = format!("{}-{}.tar", kit::FOLDER, own_host(context)?);
     Ok(Some(home.map_or_else(|| shelter(context), Ok)?.join(name)))
 }
 
@@ -102,7 +102,7 @@ fn is_in_source(path: &Path, answers: Option<&Answers>, context: &Context) -> bo
 fn last(args: &Args, context: &Context) -> Option<(Note, Archive)> {
     let choice = context.other_repository(&Note::read(context)?.repository, &OtherKeys::default()).ok()?;
     if let Ok(client) = opening::store(context, &choice, Expect::Repository) {
-        kits::look_for_key(context, &client);
+        kit::look_for_key(context, &client);
     }
     let note = Note::read(context)?;
     let archive = Archive::read(&note.archive).ok()??;
@@ -116,5 +116,5 @@ fn has_passphrase(answers: Option<&Answers>, context: &Context) -> Result<bool, 
     }
     let (settings, any) = (context.settings()?, JobSettings::default());
     let usual = settings.repository_of(&any).and_then(|name| settings.repository.get(name));
-    Ok(usual.is_some_and(|one| one.identity_file.is_empty() && one.names_key() && !kits::is_only_key(one)))
+    Ok(usual.is_some_and(|one| one.identity_file.is_empty() && one.names_key() && !kit::is_only_key(one)))
 }

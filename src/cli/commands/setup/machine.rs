@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::monitor::Silent;
 use crate::cli::commands::backup::excludes::ExcludeArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::restore::options::literal_pattern;
 use crate::store::directory_of;
 use crate::system::capture::{Options, capture};

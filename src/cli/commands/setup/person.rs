@@ -1,8 +1,8 @@
 //! Asks the person at the terminal, and understands who is to be notified.
 
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::secrets::TRIES;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::app::secrets::TRIES;
 use crate::notify::channel::url::{channel_type, is_like_ping};
 use crate::text::escape;
 

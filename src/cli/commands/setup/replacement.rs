@@ -5,15 +5,15 @@
 use std::path::Path;
 use std::{fs, io};
 
+use crate::app::browsing::Opened;
+use crate::app::choosing::{own_host, path_of};
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::browse::error::BrowseError;
 use crate::browse::ls;
 use crate::browse::row::Row;
-use crate::cli::browsing::Opened;
-use crate::cli::choosing::{own_host, path_of};
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::EntryKind;
 use crate::settings::global::GlobalArgs;

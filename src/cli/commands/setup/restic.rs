@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 
 use zeroize::Zeroizing;
 
-use crate::cli::choosing::own_host;
+use crate::app::choosing::own_host;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::cli::commands::import::restic as import;
 use crate::cli::commands::setup::Args;
 use crate::cli::commands::setup::work::{Step, Work};
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::filter::check_pattern;
 use crate::remake::import::restic::listing::{Listing, Original};
 use crate::store::directory_of;

@@ -4,10 +4,10 @@ use std::ffi::OsStr;
 
 use serde_json::{Value, json};
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::backup::excludes::ExcludeArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::filter::{check_pattern, read_exclude_file};
 use crate::maintain::retention::interval::Keep;
 use crate::settings::model::JobSettings;

@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::cli::commands::setup::Args;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::database::running::{Running, servers};
 use crate::text::escape;
 

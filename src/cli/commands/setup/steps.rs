@@ -3,6 +3,11 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::app::opening;
+use crate::app::published::RECOVERED;
+use crate::app::secrets::OtherKeys;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
@@ -15,14 +20,9 @@ use crate::cli::commands::setup::key::recipient;
 use crate::cli::commands::setup::restic::{self, Restic};
 use crate::cli::commands::setup::work::{OwnKey, Step, Work};
 use crate::cli::commands::setup::{Args, bucket, compare, expect_secrets, join, key, kit, replacement};
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
-use crate::cli::opening;
-use crate::cli::published::RECOVERED;
-use crate::cli::secrets::OtherKeys;
-use crate::cli::stating::has_key;
 use crate::crypto::x25519::Identity;
 use crate::health::record::Records;
+use crate::oversight::stating::has_key;
 use crate::repo::config::ConfigError;
 use crate::repo::config::site::{Site, recognise};
 use crate::settings::repository::RepositorySettings;

@@ -5,9 +5,9 @@
 
 use serde_json::{Value, json};
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure};
 use crate::base::limits::META_PACK_DIGIT;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure};
 use crate::store::kind::ObjectKind;
 use crate::store::s3::options::S3Options;
 

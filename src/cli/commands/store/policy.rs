@@ -9,10 +9,10 @@
 
 use serde_json::{Value, json};
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::role::Role;
 use crate::cli::commands::store::PolicyArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::repo::keys::rights;
 use crate::store::kind::ObjectKind;
 use crate::store::rights::{Act, Grant};

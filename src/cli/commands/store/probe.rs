@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::store::ProbeArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;

@@ -9,14 +9,13 @@ use clap::ValueEnum;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use serde_json::json;
 
+use crate::app::choosing::FilterArgs;
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::system_state::{self, StateName, parse_state};
 use crate::base::error_kind::ErrorKind;
-use crate::cli::choosing::FilterArgs;
 use crate::cli::commands::system::{Format, print_result, value};
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::system_report::Section;
-use crate::cli::system_state;
-use crate::cli::system_state::{StateName, parse_state};
 use crate::settings::values::parse_duration;
 use crate::sys::file::atomic_write;
 use crate::system::capture::Captured;

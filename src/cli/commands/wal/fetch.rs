@@ -6,12 +6,12 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::guarding::TrustedArg;
+use crate::app::opening;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::guarding::TrustedArg;
-use crate::cli::opening;
 use crate::repo::wal::authors::Reader;
 use crate::repo::wal::fetch::{Spool, fetch};
 use crate::repo::wal::local::system_of;

@@ -2,12 +2,12 @@
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Outcome};
+use crate::app::opening;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
-use crate::cli::opening;
 use crate::repo::snapshot::choose::SnapshotList;
 use crate::repo::wal::base::{Base, spans};
 use crate::repo::wal::log::Log;

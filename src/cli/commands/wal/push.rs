@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use zeroize::Zeroizing;
 
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::{opening, replicas};
 use crate::base::error_kind::ErrorKind;
 use crate::base::limits;
 use crate::base::role::Role;
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::{opening, replicas};
 use crate::repo::config::Config;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::keys::slots::contents::Contents;

@@ -7,11 +7,12 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
+use crate::app::context::Context;
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::opening;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::{databases, opening};
+use crate::cli::databases;
 use crate::database::client::Source;
 use crate::database::cluster::archiver::{Archiving, FOREIGN, POSITION, statement};
 use crate::database::cluster::home::Home;

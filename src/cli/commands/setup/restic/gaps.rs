@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use crate::app::browsing::Opened;
+use crate::app::choosing::{FilterArgs, own_host, path_of};
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::role::Role;
 use crate::browse::diff::{Change, ChangeKind, DiffOptions, diff_snapshots};
-use crate::cli::browsing::Opened;
-use crate::cli::choosing::{FilterArgs, own_host, path_of};
 use crate::cli::commands::setup::join;
 use crate::cli::commands::setup::restic::{listed, paths};
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::remake::import::restic::listing::Original;
 
 /// Warns of the paths of `recent` that no job has. Returns whether there are none.

@@ -3,10 +3,10 @@
 //! The two syntaxes look alike. But restic's `!` also covers everything below its match, a trailing slash means
 //! nothing, `[!a]` is no negation, and variables are replaced in files only.
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::backup::excludes::ExcludeArgs;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
 use crate::filter::read_exclude_file;
 use crate::settings::environment;
 use crate::text::escape;

@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 
 use zeroize::Zeroizing;
 
+use crate::app::choosing::own_host;
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::Failure;
+use crate::app::opening;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::cli::choosing::own_host;
 use crate::cli::commands::wal::setup::failed;
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::Failure;
-use crate::cli::opening;
 use crate::database::client::Source;
 use crate::database::cluster::archiver::{ADDRESSES, DIRECTORY, KEY, address, address_line};
 use crate::database::cluster::home::{Home, NEW};

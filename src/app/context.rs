@@ -1,0 +1,647 @@
+//! The context of a command: its flags, merged with the environment and the configuration.
+//!
+//! A flag always overrides its environment variable, which overrides the configuration. The configuration is
+//! read lazily, so `version` works even if the file is broken.
+
+use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::app::exit::Failure;
+use crate::app::output::{Output, WarningFilter};
+use crate::app::secrets::{OtherKeys, PassphraseSource};
+use crate::base::budget::Budget;
+use crate::base::error_kind::ErrorKind;
+use crate::base::monitor::{Interrupt, Listener};
+use crate::base::time::{Clock, Timestamp};
+use crate::maintain::lock::windows::Windows;
+use crate::repo::open::LocalPaths;
+use crate::repo::open::stores::Stores;
+use crate::repo::snapshot::choose::Skipped;
+use crate::schema::mistake::nearest;
+use crate::settings::environment::{Base, Environment};
+use crate::settings::global::GlobalArgs;
+use crate::settings::model::{JobSettings, Settings};
+use crate::settings::repository::RepositorySettings;
+use crate::settings::{self, hours};
+use crate::store::counters::Counters;
+use crate::store::place;
+use crate::store::replicas::spec::{PRIMARY, ReadPolicy, ReplicaSpec, Role, SetOptions};
+use crate::store::side::share::Share;
+use crate::store::tuning::{Notice, Rates, Tuning};
+use crate::sys::{memory, signal, table};
+use crate::text::format;
+
+/// File in the state directory while `setup` tries the schedule. A shared ssh connection that is open then may be
+/// gone at night.
+pub const ON_TRIAL: &str = "schedule-on-trial";
+
+pub struct Context {
+    /// Options typed before or after the command.
+    pub global: GlobalArgs,
+    pub environment: Environment,
+    pub output: Output,
+    pub clock: &'static dyn Clock,
+    /// Counters for retries, waits and other activity in the store wrappers.
+    pub counters: Arc<Counters>,
+    /// Non-fatal damage that has already been reported.
+    past_damage: RefCell<BTreeMap<String, ErrorKind>>,
+    /// Reports each non-fatal local problem once.
+    pub listener: Listener,
+    /// True if the repository lacks snapshots that this machine made, and nobody has acknowledged it.
+    pub has_lost_snapshots: Cell<bool>,
+    /// True if the command was told to trust the snapshots of removed keys.
+    pub trusts_removed_keys: Cell<bool>,
+    /// True if the command lists the damage that it meets, so that no warning needs to.
+    pub lists_damage: Cell<bool>,
+    settings: OnceCell<Settings>,
+    interrupt: Interrupt,
+    watches_signals: Cell<bool>,
+}
+
+/// The repository to use, and the ways to open it.
+#[derive(Clone, Debug, Default)]
+pub struct RepositoryChoice {
+    /// The repository's name in the configuration, if any.
+    pub name: Option<String>,
+    pub url: String,
+    pub fingerprint: Option<String>,
+    /// Files of age or ssh identities, tried in order.
+    pub identity_files: Vec<PathBuf>,
+    pub passphrase: Option<PassphraseSource>,
+    /// Configured key files that are missing on this machine.
+    pub lost_keys: Vec<PathBuf>,
+    /// Limits, retries and other store options.
+    pub tuning: Tuning,
+    /// The replicas, if the repository has several stores.
+    pub replicas: Vec<ReplicaSpec>,
+    pub set: SetOptions,
+    /// A command that warms up cold objects, replacing the store's own mechanism.
+    pub warm_up_command: Option<String>,
+    /// View the stores as they were at this time.
+    pub as_of: Option<Timestamp>,
+    pub windows: Windows,
+}
+
+impl Context {
+    pub fn new(
+        global: GlobalArgs,
+        environment: Environment,
+        output: Output,
+        clock: &'static dyn Clock,
+    ) -> Self {
+        Self {
+            clock,
+            global,
+            environment,
+            output,
+            counters: Arc::default(),
+            past_damage: RefCell::default(),
+            listener: Listener::new(Arc::new(WarningFilter::new(output))),
+            has_lost_snapshots: Cell::new(false),
+            trusts_removed_keys: Cell::new(false),
+            lists_damage: Cell::new(false),
+            settings: OnceCell::new(),
+            interrupt: Interrupt::default(),
+            watches_signals: Cell::new(false),
+        }
+    }
+
+    /// A fresh context with other options, which reads the configuration again.
+    pub fn with(&self, global: GlobalArgs) -> Self {
+        Self::new(global, self.environment.clone(), self.output, self.clock)
+    }
+
+    /// The configuration; empty if there is no file.
+    pub fn settings(&self) -> Result<&Settings, Failure> {
+        if let Some(settings) = self.settings.get() {
+            return Ok(settings);
+        }
+        let settings = match settings::locate(self.global.config.as_deref(), &self.environment) {
+            Some(path) => settings::load(&path, &self.environment)?,
+            None => Settings::default(),
+        };
+        Ok(self.settings.get_or_init(|| settings))
+    }
+
+    /// Warns of values in the configuration that are hardly meant; for commands that act on them for good.
+    pub fn question_settings(&self) {
+        let Some(path) = settings::locate(self.global.config.as_deref(), &self.environment) else { return };
+        // Settings come first: a pipe can be read only once. The command itself reports what is wrong.
+        let Ok(loaded) = self.settings() else { return };
+        let source = path.is_file().then(|| settings::read(&path).ok()).flatten().unwrap_or_default();
+        for doubt in settings::doubts::of_values(&source, loaded) {
+            self.output.warning(&doubt.in_a_line(&path));
+        }
+    }
+
+    /// Uses `settings` in place of a configuration that could not be read.
+    pub fn fall_back_on(&self, settings: Settings) {
+        self.settings.get_or_init(|| settings);
+    }
+
+    /// Reports non-fatal damage once. The command continues, but exits with a non-zero status.
+    pub fn read_past(&self, damage: &str) {
+        self.skip(&Skipped { text: damage.to_owned(), kind: ErrorKind::Damage });
+    }
+
+    /// Like [`Self::read_past`], for snapshots that may be intact although they cannot be read.
+    pub fn skip(&self, skipped: &Skipped) {
+        if self.past_damage.borrow_mut().insert(skipped.text.clone(), skipped.kind).is_none() {
+            self.output.warn(&skipped.text);
+        }
+    }
+
+    /// How a command that succeeds ends, if it has skipped anything. Damage takes precedence.
+    pub fn skipped_kind(&self) -> Option<ErrorKind> {
+        let lost = self.has_lost_snapshots.get().then_some(ErrorKind::Damage);
+        self.past_damage.borrow().values().copied().chain(lost).max_by_key(|kind| *kind == ErrorKind::Damage)
+    }
+
+    pub fn has_read_past_damage(&self) -> bool {
+        !self.past_damage.borrow().is_empty()
+    }
+
+    /// True if the configuration has been read.
+    pub fn has_settings(&self) -> bool {
+        self.settings.get().is_some()
+    }
+
+    /// Starts catching SIGINT, SIGTERM and SIGHUP, and returns the flag they set. A second SIGINT exits.
+    pub fn interrupt(&self) -> Result<&Interrupt, Failure> {
+        if !self.watches_signals.replace(true) {
+            signal::watch(&self.interrupt)?;
+        }
+        Ok(&self.interrupt)
+    }
+
+    /// The interrupt flag, without catching signals: until `interrupt` is called, they end the process.
+    pub fn interrupt_flag(&self) -> &Interrupt {
+        &self.interrupt
+    }
+
+    /// The repository to use: given by flag, variable, job or default, or the only one in the configuration.
+    pub fn repository(&self, job: Option<&JobSettings>) -> Result<RepositoryChoice, Failure> {
+        let settings = self.settings()?;
+        if let Some(url) = self.named_repository()? {
+            return match settings.repository.get_key_value(&url) {
+                Some((name, repository)) => Ok(self.choice(name, repository)),
+                None => match nearest(&url, settings.repository.keys().map(String::as_str)) {
+                    Some(near) if !url.contains('/') => {
+                        Err(Failure::usage(format!("there is no repository {url}"))
+                            .hint(format!("did you mean {near}? Write ./{url} for a directory")))
+                    }
+                    _ => {
+                        // What this machine records about a repository must not depend on how it is spelled.
+                        let is_it = |one: &RepositorySettings| {
+                            one.replica.is_empty() && place::is_same(&one.url, &url)
+                        };
+                        let name = settings
+                            .repository
+                            .iter()
+                            .find(|(_, one)| is_it(one))
+                            .map(|(name, _)| name.clone());
+                        Ok(self.keys(RepositoryChoice { name, url, ..RepositoryChoice::default() }, None))
+                    }
+                },
+            };
+        }
+        let name = job.and_then(|job| job.repository.as_ref()).or(settings.defaults.repository.as_ref());
+        let only = || Some(settings.repository.iter().next()?).filter(|_| settings.repository.len() == 1);
+        let entry = name.map_or_else(only, |name| settings.repository.get_key_value(name));
+        match entry {
+            Some((name, repository)) => Ok(self.choice(name, repository)),
+            None if settings.repository.is_empty() => Err(Failure::usage("no repository is named").hint(
+                "name one with --repo DIR or LIFEBOAT_REPO, or put a [repository.NAME] into lifeboat.toml",
+            )),
+            None => {
+                let names: Vec<&str> = settings.repository.keys().map(String::as_str).collect();
+                Err(Failure::usage("the configuration has several repositories and no default")
+                    .hint(format!("choose one with --repo: {}", names.join(", "))))
+            }
+        }
+    }
+
+    /// The name of the configured repository that has the store `url` among its replicas.
+    pub fn replicated_with(&self, url: &str) -> Option<&str> {
+        let has_it =
+            |choice: RepositoryChoice| choice.replicas.iter().any(|one| place::is_same(&one.url, url));
+        let mut all = self.settings().ok()?.repository.iter();
+        all.find(|(name, repository)| has_it(self.choice(name, repository))).map(|(name, _)| name.as_str())
+    }
+
+    /// The value of `--repo`, or else of `LIFEBOAT_REPO`.
+    pub fn named_repository(&self) -> Result<Option<String>, Failure> {
+        let named = match &self.global.repo {
+            Some(url) if url.is_empty() => return Err(Failure::usage("--repo is empty")),
+            Some(url) => Some(url.clone()),
+            None => {
+                let variable =
+                    self.environment.get("LIFEBOAT_REPO").map(|value| value.to_owned().into_string());
+                variable.transpose().map_err(|_| Failure::usage("LIFEBOAT_REPO is not UTF-8 text"))?
+            }
+        };
+        Ok(named.map(|url| self.address(&url)))
+    }
+
+    /// A second repository. Uses `keys` if given, else its configured keys, else the first repository's.
+    pub fn other_repository(&self, url: &str, keys: &OtherKeys) -> Result<RepositoryChoice, Failure> {
+        let settings = self.settings()?;
+        let url = self.address(url);
+        let mut choice = match settings.repository.get_key_value(&url) {
+            Some((name, repository)) => {
+                let mut choice = self.choice(name, repository);
+                if !repository.identity_file.is_empty() || PassphraseSource::of_settings(repository).is_some()
+                {
+                    choice.take_keys(repository);
+                }
+                choice
+            }
+            None => self.keys(RepositoryChoice { url, ..RepositoryChoice::default() }, None),
+        };
+        if let Some((identity_files, passphrase)) = keys.given() {
+            (choice.identity_files, choice.passphrase) = (identity_files, passphrase);
+        }
+        choice.as_of = None;
+        Ok(choice)
+    }
+
+    /// The address of a repository as it was typed, with the home directory written out.
+    pub fn address(&self, url: &str) -> String {
+        self.environment.home().address(url, Path::new(""))
+    }
+
+    fn choice(&self, name: &str, repository: &RepositorySettings) -> RepositoryChoice {
+        let choice = RepositoryChoice {
+            name: Some(name.to_owned()),
+            fingerprint: repository.fingerprint.clone(),
+            replicas: replicas(repository),
+            windows: Windows { snapshots: repository.lock_window, evidence: repository.lock_evidence },
+            warm_up_command: repository.warm_up_command.clone(),
+            set: SetOptions {
+                write_quorum: repository.write_quorum,
+                read_policy: repository
+                    .read_policy
+                    .as_deref()
+                    .and_then(ReadPolicy::parse)
+                    .unwrap_or_default(),
+                ..SetOptions::default()
+            },
+            url: repository.url.clone(),
+            ..RepositoryChoice::default()
+        };
+        self.keys(choice, Some(repository))
+    }
+
+    /// Fills in the store options and the keys that open the repository.
+    fn keys(
+        &self,
+        mut choice: RepositoryChoice,
+        repository: Option<&RepositorySettings>,
+    ) -> RepositoryChoice {
+        choice.tuning = self.tuning(repository);
+        choice.as_of = self.global.as_of;
+        let flags = (self.global.identity.clone(), PassphraseSource::of_flags(&self.global));
+        let variable = self.environment.path("LIFEBOAT_IDENTITY_FILE");
+        let variables = (Vec::from_iter(variable), PassphraseSource::of_environment(&self.environment));
+        for (identity_files, passphrase) in [flags, variables] {
+            if !identity_files.is_empty() || passphrase.is_some() {
+                // Use only the explicit key: a fallback would hide that it does not open the repository.
+                return RepositoryChoice { identity_files, passphrase, ..choice };
+            }
+        }
+        if let Some(repository) = repository {
+            choice.take_keys(repository);
+        }
+        if choice.identity_files.is_empty() && choice.passphrase.is_none() {
+            let credential = |name| Some(self.environment.path("CREDENTIALS_DIRECTORY")?.join(name));
+            let there = |name| credential(name).filter(|path| path.exists());
+            choice.identity_files.extend(there("lifeboat.identity"));
+            choice.passphrase = there("lifeboat.passphrase").map(PassphraseSource::File);
+        }
+        choice
+    }
+
+    /// The options for using a store.
+    pub fn tuning(&self, repository: Option<&RepositorySettings>) -> Tuning {
+        let (global, none) = (&self.global, RepositorySettings::default());
+        let settings = repository.unwrap_or(&none);
+        let mut tuning = Tuning { counters: Arc::clone(&self.counters), ..Tuning::default() };
+        tuning.upload_bytes_per_second =
+            global.limit_upload.or(settings.limit_upload).filter(|limit| *limit > 0);
+        tuning.download_bytes_per_second =
+            global.limit_download.or(settings.limit_download).filter(|limit| *limit > 0);
+        let typed = Rates { upload: global.limit_upload, download: global.limit_download };
+        tuning.timetable = hours::timetable(&settings.hours, typed);
+        if let Some(connections) = global.connections.or(settings.connections) {
+            tuning.connections_max = usize::from(connections);
+        }
+        if let Some(retries) = settings.retries {
+            tuning.attempts = retries.saturating_add(1);
+        }
+        if let Some(deadline) = settings.retry_deadline {
+            tuning.retry_deadline = deadline;
+        }
+        tuning.ca_bundle = self.environment.path("AWS_CA_BUNDLE");
+        tuning.uses_proxy = true;
+        tuning.ssh.logins = self.environment.path("HOME").map(|home| home.join(".ssh/lifeboat"));
+        tuning.ssh.may_prompt = self.output.console.is_attended() && !self.output.json;
+        tuning.ssh.shares_nothing =
+            !tuning.ssh.may_prompt && self.state_dir().is_ok_and(|state| state.join(ON_TRIAL).exists());
+        let output = self.output;
+        tuning.notice = Some(Notice(Arc::new(move |text| output.note(&format!("lifeboat: {text}")))));
+        tuning
+    }
+
+    /// How much parity new objects of `choice` get, if the variable or the configuration says so.
+    pub fn parity(&self, choice: &RepositoryChoice) -> Result<Option<Share>, Failure> {
+        let variable =
+            self.environment.get("LIFEBOAT_PARITY").map(|text| text.to_string_lossy().into_owned());
+        let mut all = self.settings()?.repository.iter();
+        let own = all.clone().find(|(name, _)| Some(*name) == choice.name.as_ref());
+        let own = own.or_else(|| all.find(|(_, one)| place::is_same(&one.url, &choice.url)));
+        // The configuration was checked when it was read.
+        let parse =
+            |text: String| Share::parse(&text).map_err(|why| Failure::usage(why).context("LIFEBOAT_PARITY"));
+        variable.or_else(|| own?.1.parity.clone()).map(parse).transpose()
+    }
+
+    /// The directory of the local index and catalogue.
+    pub fn cache_dir(&self) -> Result<PathBuf, Failure> {
+        let configured = &self.settings()?.defaults.cache_dir;
+        self.directory(&self.global.cache_dir, "LIFEBOAT_CACHE_DIR", configured, Base::Cache)
+    }
+
+    /// The directory of pinned fingerprints and journals.
+    pub fn state_dir(&self) -> Result<PathBuf, Failure> {
+        let configured = &self.settings()?.defaults.state_dir;
+        self.directory(&self.global.state_dir, "LIFEBOAT_STATE_DIR", configured, Base::State)
+    }
+
+    fn directory(
+        &self,
+        flag: &Option<PathBuf>,
+        variable: &str,
+        configured: &Option<PathBuf>,
+        base: Base,
+    ) -> Result<PathBuf, Failure> {
+        let named = flag.clone().or_else(|| self.environment.path(variable)).or_else(|| configured.clone());
+        named.or_else(|| self.environment.base(base)).ok_or_else(|| {
+            let unit = base.unit_setting();
+            Failure::usage(format!(
+                "neither {variable} nor HOME is set: there is no directory for local files"
+            ))
+            .hint(format!("set {variable}, or put {unit}=lifeboat into the service's unit"))
+        })
+    }
+
+    /// The directories of the repository and its replicas, which no backup takes.
+    pub fn repository_directories(&self, job: Option<&JobSettings>) -> Vec<PathBuf> {
+        // An unknown repository is reported when it is opened.
+        let Ok(choice) = self.repository(job) else { return Vec::new() };
+        let urls = choice.replicas.iter().map(|replica| &replica.url).chain([&choice.url]);
+        let places = urls.filter_map(|url| match place::parse(url) {
+            Ok(place::Place::Directory(path)) => Some(path),
+            _ => None,
+        });
+        places.collect()
+    }
+
+    pub fn local_paths(&self) -> Result<LocalPaths, Failure> {
+        let listener = self.listener.clone();
+        let mut paths = LocalPaths { cache: self.cache_dir()?, state: self.state_dir()?, listener };
+        if self.global.as_of.is_some() {
+            // `--as-of` sees different index segments, so it gets its own cache.
+            paths.cache.push("as-of");
+        }
+        Ok(paths)
+    }
+
+    /// Says so if the process has taken more memory than it was told to.
+    pub fn report_memory(&self) {
+        // Only a command that has gone by a limit has read the configuration for it.
+        let configured = || self.settings().ok()?.defaults.memory_limit;
+        if Budget::of_process().limit_bytes() < u64::MAX
+            && let Some(asked) = self.global.memory_limit.or_else(configured).filter(|bytes| *bytes > 0)
+            && let Some(peak) = memory::peak_bytes().filter(|peak| *peak > asked)
+        {
+            let (asked, peak) = (format::size(asked), format::size(peak));
+            self.output
+                .warning(&format!("the memory limit of {asked} could not be kept: this run took {peak}"));
+        }
+    }
+
+    /// Sets the memory that the process may use from here on, and where large tables go.
+    pub fn limit_memory(&self) -> Result<(), Failure> {
+        let asked = self.global.memory_limit.or(self.settings()?.defaults.memory_limit);
+        Budget::new(asked.filter(|bytes| *bytes > 0).unwrap_or_else(memory::fair_bytes)).apply();
+        if Budget::of_process().is_tight() {
+            memory::return_large_buffers();
+        }
+        self.cache_dir().into_iter().for_each(table::allow_in);
+        Ok(())
+    }
+}
+
+impl RepositoryChoice {
+    /// The repository's configured name, or else its URL without options.
+    pub fn title(&self) -> String {
+        let address = || self.url.split('?').next().unwrap_or(&self.url).to_owned();
+        self.name.clone().unwrap_or_else(address)
+    }
+
+    /// Uses the configured keys. Missing files are only recorded, because another key may still work.
+    fn take_keys(&mut self, repository: &RepositorySettings) {
+        let is_lost = |path: &PathBuf| matches!(path.try_exists(), Ok(false));
+        (self.lost_keys, self.identity_files) = repository.identity_file.iter().cloned().partition(is_lost);
+        self.passphrase = match PassphraseSource::of_settings(repository) {
+            Some(PassphraseSource::File(path)) if is_lost(&path) => {
+                self.lost_keys.push(path);
+                None
+            }
+            source => source,
+        };
+    }
+
+    pub fn urls(&self) -> impl Iterator<Item = &str> {
+        let one = self.replicas.is_empty().then_some(self.url.as_str());
+        one.into_iter().chain(self.replicas.iter().map(|spec| spec.url.as_str()))
+    }
+
+    pub fn stores(&self) -> Stores<'_> {
+        let Self { url, replicas, set, tuning, as_of, .. } = self;
+        Stores { url, replicas, set: *set, tuning, as_of: *as_of }
+    }
+}
+
+/// The configured replicas of a repository; empty if it has only one store.
+fn replicas(repository: &RepositorySettings) -> Vec<ReplicaSpec> {
+    if repository.replica.is_empty() {
+        return Vec::new();
+    }
+    let role = |word: &Option<String>| word.as_deref().and_then(Role::parse).unwrap_or_default();
+    let first = ReplicaSpec {
+        name: repository.replica_name.clone().unwrap_or_else(|| PRIMARY.into()),
+        url: repository.url.clone(),
+        zone: repository.replica_zone.clone(),
+        role: role(&repository.replica_role),
+        weight: repository.replica_weight.unwrap_or(1),
+    };
+    let others = repository.replica.iter().map(|replica| ReplicaSpec {
+        name: replica.name.clone(),
+        url: replica.url.clone(),
+        zone: replica.zone.clone(),
+        role: role(&replica.role),
+        weight: replica.weight.unwrap_or(1),
+    });
+    std::iter::once(first).chain(others).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::{Path, PathBuf};
+
+    use super::Context;
+    use crate::app::fixture::Scripted;
+    use crate::app::secrets::PassphraseSource;
+    use crate::base::error_kind::ErrorKind;
+    use crate::settings::global::GlobalArgs;
+
+    const FILE: &str = "[defaults]\nrepository = 'b'\ncache_dir = '/file/cache'\n\
+        [repository.a]\nurl = '/a'\npassphrase_file = '/file/pass'\nidentity_file = '/file/id'\n\
+        [repository.b]\nurl = '/b'\n[job.j]\nsources = '/x'\nrepository = 'a'";
+
+    fn context(file: &Path, global: GlobalArgs, variables: &[(&str, &str)]) -> Context {
+        let global = GlobalArgs { config: Some(file.to_owned()), ..global };
+        Scripted::answering(&[]).context(global, variables)
+    }
+
+    /// A configuration, with the keys that it names below `/file`.
+    fn file(text: &str) -> (tempfile::TempDir, PathBuf) {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("lifeboat.toml");
+        std::fs::write(&path, text.replace("/file", directory.path().to_str().unwrap())).unwrap();
+        for key in ["id", "pass"] {
+            std::fs::write(directory.path().join(key), "key").unwrap();
+        }
+        (directory, path)
+    }
+
+    #[test]
+    fn the_flag_beats_the_variable_which_beats_the_job_which_beats_the_default() {
+        let (_directory, file) = file(FILE);
+        let flag = || GlobalArgs { repo: Some("/flag".into()), ..GlobalArgs::default() };
+        let variable = [("LIFEBOAT_REPO", "/variable")];
+        let url = |context: Context, job: bool| {
+            let job = if job { context.settings().unwrap().job.get("j") } else { None };
+            context.repository(job).unwrap().url
+        };
+        assert_eq!(url(context(&file, flag(), &variable), true), "/flag");
+        assert_eq!(url(context(&file, GlobalArgs::default(), &variable), true), "/variable");
+        assert_eq!(url(context(&file, GlobalArgs::default(), &[]), true), "/a");
+        assert_eq!(url(context(&file, GlobalArgs::default(), &[]), false), "/b");
+    }
+
+    #[test]
+    fn a_name_brings_its_keys_and_a_flag_replaces_them() {
+        let (directory, file) = file(FILE);
+        let named = || GlobalArgs { repo: Some("a".into()), ..GlobalArgs::default() };
+        let choice = context(&file, named(), &[]).repository(None).unwrap();
+        assert_eq!(choice.identity_files, [directory.path().join("id")]);
+        assert_eq!(choice.passphrase, Some(PassphraseSource::File(directory.path().join("pass"))));
+        let choice =
+            context(&file, named(), &[("LIFEBOAT_PASSPHRASE_COMMAND", "pass")]).repository(None).unwrap();
+        assert_eq!(choice.passphrase, Some(PassphraseSource::Command("pass".into())));
+        assert!(choice.identity_files.is_empty(), "a variable beats the configuration");
+        let flags = GlobalArgs { passphrase_fd: Some(3), ..named() };
+        let variables = [("LIFEBOAT_PASSPHRASE_COMMAND", "pass"), ("LIFEBOAT_IDENTITY_FILE", "id")];
+        let choice = context(&file, flags, &variables).repository(None).unwrap();
+        assert_eq!(choice.passphrase, Some(PassphraseSource::Descriptor(3)));
+        assert!(choice.identity_files.is_empty(), "only what was given is tried");
+    }
+
+    #[test]
+    fn a_configured_key_that_is_lost_leaves_the_others() {
+        let (directory, file) = file(FILE);
+        let choice = || {
+            let named = GlobalArgs { repo: Some("a".into()), ..GlobalArgs::default() };
+            context(&file, named, &[]).repository(None).unwrap()
+        };
+        let (id, pass) = (directory.path().join("id"), directory.path().join("pass"));
+        std::fs::remove_file(&id).unwrap();
+        let found = choice();
+        assert_eq!((found.identity_files, found.lost_keys), (Vec::new(), vec![id.clone()]));
+        assert_eq!(found.passphrase, Some(PassphraseSource::File(pass.clone())));
+        std::fs::remove_file(&pass).unwrap();
+        let found = choice();
+        assert_eq!((found.passphrase, found.lost_keys), (None, vec![id, pass]));
+    }
+
+    #[test]
+    fn several_repositories_without_a_default_are_not_guessed_among() {
+        let (_directory, file) = file("[repository.a]\nurl = '/a'\n[repository.b]\nurl = '/b'");
+        let failure = context(&file, GlobalArgs::default(), &[]).repository(None).unwrap_err();
+        assert_eq!(failure.kind(), ErrorKind::Usage);
+        assert!(failure.for_people().contains("a, b"));
+    }
+
+    #[test]
+    fn limits_of_a_repository_give_way_to_flags_and_nought_is_no_limit() {
+        let text = "[repository.a]\nurl = '/a'\nlimit_upload = '5M'\nlimit_download = 1000\n\
+            connections = 7\nretries = 2\nretry_deadline = '90s'";
+        let (_directory, file) = file(text);
+        let tuning = |global| context(&file, global, &[]).repository(None).unwrap().tuning;
+        let configured = tuning(GlobalArgs::default());
+        assert_eq!(configured.upload_bytes_per_second, Some(5 << 20));
+        assert_eq!(configured.download_bytes_per_second, Some(1000));
+        assert_eq!((configured.connections_max, configured.attempts), (7, 3));
+        assert_eq!(configured.retry_deadline.as_secs(), 90);
+        let flags = GlobalArgs {
+            limit_upload: Some(0),
+            limit_download: Some(1 << 20),
+            connections: Some(3),
+            ..GlobalArgs::default()
+        };
+        let typed = tuning(flags);
+        assert_eq!((typed.upload_bytes_per_second, typed.download_bytes_per_second), (None, Some(1 << 20)));
+        assert_eq!(typed.connections_max, 3);
+    }
+
+    #[test]
+    fn systemd_credentials_are_the_last_resort() {
+        let (directory, file) = file(FILE);
+        let credentials = directory.path().to_str().unwrap().to_owned();
+        std::fs::write(directory.path().join("lifeboat.passphrase"), "p").unwrap();
+        let variables = [("CREDENTIALS_DIRECTORY", credentials.as_str())];
+        let choice = context(&file, GlobalArgs::default(), &variables).repository(None).unwrap();
+        assert_eq!(
+            choice.passphrase,
+            Some(PassphraseSource::File(directory.path().join("lifeboat.passphrase")))
+        );
+        let named = GlobalArgs { repo: Some("a".into()), ..GlobalArgs::default() };
+        let choice = context(&file, named, &variables).repository(None).unwrap();
+        assert_eq!(choice.passphrase, Some(PassphraseSource::File(directory.path().join("pass"))));
+    }
+
+    #[test]
+    fn a_broken_configuration_is_told_with_its_first_mistakes() {
+        let (_directory, file) = file("a=1\nb=1\nc=1\nd=1");
+        let failure = context(&file, GlobalArgs::default(), &[]).settings().unwrap_err();
+        assert_eq!(failure.kind(), ErrorKind::Usage);
+        let text = failure.for_people();
+        assert!(
+            text.contains("has 4 mistakes") && text.contains("toml:3:1:") && !text.contains("toml:4:1:"),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn without_a_home_directory_it_says_what_to_set() {
+        let (_directory, file) = file("");
+        let mut context = context(&file, GlobalArgs::default(), &[]);
+        context.environment.is_root = false;
+        let failure = context.cache_dir().unwrap_err();
+        assert!(failure.for_people().contains("LIFEBOAT_CACHE_DIR"));
+    }
+}

@@ -1,0 +1,119 @@
+//! Uses a configuration, usually the one that a lost host has published, to find jobs that have no backup.
+
+use std::collections::BTreeMap;
+
+use crate::app::choosing::own_host;
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::app::published::CONFIGURATION;
+use crate::repo::layout::host_for_key;
+use crate::repo::open::Repository;
+use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::choose::SnapshotList;
+use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Verdict};
+use crate::runbook::library;
+use crate::settings::check::check;
+use crate::text::escape;
+
+const NO_BACKUP: &str = "there is no backup of it";
+
+/// A host with a job that cannot be restored, and the finding that says so.
+pub type Missing = (String, Rehearsal);
+
+/// The jobs without a backup in all published configurations, or only in the one from `publisher`.
+pub fn missing(
+    context: &Context,
+    repository: &Repository,
+    snapshot_list: &SnapshotList,
+    publisher: Option<&str>,
+) -> Result<Vec<Missing>, Failure> {
+    let texts = configurations(context, repository)?;
+    let mut missing = Vec::new();
+    for (own, text) in texts.iter().filter(|(own, _)| publisher.is_none_or(|wanted| wanted == *own)) {
+        let Ok(settings) = check(text) else {
+            warn(context, own, "this version cannot read it");
+            continue;
+        };
+        for (job, settings) in &settings.job {
+            let host = settings.host.clone().unwrap_or_else(|| own.clone());
+            // Several hosts may share one configuration, each running only some of its jobs.
+            let is_shared = |other: &Snapshot| {
+                settings.host.is_none() && texts.get(&other.host).is_none_or(|other| other == text)
+            };
+            let is_it = |name: &str| host_for_key(name) == host_for_key(&host);
+            let is_its = |one: &Snapshot| is_it(&one.host) || is_it(one.current_host()) || is_shared(one);
+            if !snapshot_list.snapshots.iter().any(|one| one.job.as_ref() == Some(job) && is_its(one)) {
+                let (why, problem) = match &settings.repository {
+                    Some(other) => {
+                        (format!("no backup is here; its configuration sends it to {other}"), Problem::Other)
+                    }
+                    None => (NO_BACKUP.to_owned(), Problem::NoBackup),
+                };
+                missing.push((host.clone(), lacking(&host, job, &why, problem)));
+            }
+        }
+    }
+    Ok(missing)
+}
+
+/// The jobs that a drill of `repository` should find there, but which have no backup. A machine without jobs
+/// of its own, such as a CI runner, goes by the published configurations.
+pub fn undrilled(
+    context: &Context,
+    repository: &Repository,
+    snapshot_list: &SnapshotList,
+) -> Result<Vec<Missing>, Failure> {
+    let (settings, choice) = (context.settings()?, context.repository(None)?);
+    if settings.job.is_empty() {
+        let mut missing = missing(context, repository, snapshot_list, None)?;
+        // A job that names a repository may be in another one, which has its own drill.
+        missing.retain(|(_, job)| job.findings.iter().all(|finding| finding.problem == Problem::NoBackup));
+        return Ok(missing);
+    }
+    let mut missing = Vec::new();
+    for (name, job) in &settings.job {
+        let its = settings.repository_of(job).and_then(|name| settings.repository.get(name));
+        let is_here = its.is_none_or(|its| its.url == choice.url);
+        if is_here && !snapshot_list.snapshots.iter().any(|one| one.job.as_ref() == Some(name)) {
+            let host = job.host.clone().map_or_else(|| own_host(context), Ok)?;
+            let why = format!("{NO_BACKUP}; run `lifeboat backup {}`", escape::shell(name));
+            missing.push((host.clone(), lacking(&host, name, &why, Problem::NoBackup)));
+        }
+    }
+    Ok(missing)
+}
+
+/// Whether `name` is the job, its host, or `HOST/JOB`.
+pub fn is_named(name: &str, (host, job): &Missing) -> bool {
+    name == host || name == job.name || job.job.as_deref() == Some(name)
+}
+
+/// The published configurations, by the host that published them.
+fn configurations(context: &Context, repository: &Repository) -> Result<BTreeMap<String, String>, Failure> {
+    let mut texts = BTreeMap::new();
+    for (file, publisher) in library::published_files(repository.client())? {
+        if file != CONFIGURATION {
+            continue;
+        }
+        let name = format!("{file}@{publisher}");
+        match library::fetch(repository.client(), repository.keyring(), &name, None) {
+            Ok(fetched) => drop(texts.insert(publisher, fetched.published.text)),
+            Err(error) => warn(context, &publisher, Failure::from(&error).message()),
+        }
+    }
+    Ok(texts)
+}
+
+fn warn(context: &Context, publisher: &str, why: &str) {
+    let text = format!("warning: cannot determine whether jobs of {publisher} are missing: {why}");
+    context.output.warn(&escape::text(&text));
+}
+
+/// The result of a drill for a job that cannot be restored.
+pub fn lacking(host: &str, job: &str, why: &str, problem: Problem) -> Rehearsal {
+    let name = format!("{host}/{job}");
+    let mut rehearsal = Rehearsal { name: name.clone(), job: Some(job.to_owned()), ..Rehearsal::default() };
+    rehearsal.not_compared.push("a job without a backup".into());
+    rehearsal.add(Finding::new(Verdict::Partial, FILES, name, why).because(problem));
+    rehearsal
+}

@@ -1,0 +1,466 @@
+//! Opens a repository: its store, the identities, and the repository itself.
+
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::net::{SocketAddr, UnixListener};
+use std::sync::Arc;
+
+use zeroize::Zeroizing;
+
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::Failure;
+use crate::app::secrets::{PassphraseSource, TRIES};
+use crate::app::wear;
+use crate::base::error_kind::ErrorKind;
+use crate::base::role::Role;
+use crate::base::saved;
+use crate::base::secret::SecretText;
+use crate::base::time::Clock as _;
+use crate::crypto::identities::{IdentitySet, unlock_file};
+use crate::crypto::prompts::Prompts;
+use crate::repo::census::{Census, take};
+use crate::repo::config::{Config, ConfigError};
+use crate::repo::keys::revoke;
+use crate::repo::keys::slots::SlotError;
+use crate::repo::keys::slots::export::{Exported, is_export};
+use crate::repo::objects::copies;
+use crate::repo::open::pin::Known;
+use crate::repo::open::prefetch::{self, Purpose};
+use crate::repo::open::stores::{ConnectError, Expect, Stores, connect, load_config};
+use crate::repo::open::{LocalPaths, OpenError, Repository, check_fingerprint};
+use crate::repo::snapshot::clock;
+use crate::settings::model::JobSettings;
+use crate::store;
+use crate::store::client::Client;
+use crate::store::error::StoreError;
+use crate::store::tuning::Tuning;
+use crate::sys::clock::SystemClock;
+use crate::sys::error::SysError;
+use crate::sys::file::read_bounded;
+use crate::sys::meta::owners::Owners;
+use crate::sys::{process, status_line, terminal};
+use crate::text::{escape, format};
+
+const IDENTITY_MAX_BYTES: u64 = 1 << 20;
+
+/// Asks on the terminal, if there is one.
+#[derive(Clone, Copy, Debug)]
+pub struct TerminalPrompts;
+
+impl Prompts for TerminalPrompts {
+    fn message(&self, text: &str) {
+        status_line::say(&escape::lines(text));
+    }
+
+    fn confirm(&self, text: &str, yes: &str, no: Option<&str>) -> Option<bool> {
+        self.message(text);
+        let choice = match no {
+            Some(no) => format!("Type 1 for {yes}, 2 for {no}: "),
+            None => format!("Type 1 for {yes}: "),
+        };
+        let answer = terminal::read_passphrase(&escape::lines(&choice)).ok()?;
+        match answer.expose() {
+            "1" => Some(true),
+            "2" if no.is_some() => Some(false),
+            _ => None,
+        }
+    }
+
+    fn text(&self, description: &str) -> Option<String> {
+        self.passphrase(description).map(|text| text.expose().to_owned())
+    }
+
+    fn passphrase(&self, description: &str) -> Option<SecretText> {
+        terminal::read_passphrase(&format!("{}: ", escape::lines(description))).ok()
+    }
+}
+
+/// Terminal prompts for any input needed to unlock a key.
+pub fn prompts() -> Arc<dyn Prompts> {
+    Arc::new(TerminalPrompts)
+}
+
+/// The store of `choice`, or the set of its replicas.
+pub fn store(context: &Context, choice: &RepositoryChoice, expect: Expect<'_>) -> Result<Client, Failure> {
+    context.limit_memory()?;
+    let local = context.local_paths().ok();
+    let was_here = |location: &str| local.as_ref().is_some_and(|paths| was_used(paths, location));
+    let (parity, observer) = (context.parity(choice)?, Some(wear::observer(context, choice)));
+    let tuning = &Tuning { parity, observer, ..choice.tuning.clone() };
+    connect(&Stores { tuning, ..choice.stores() }, expect, local.as_ref(), context.interrupt_flag()).map_err(
+        |error| match &error {
+            ConnectError::Store(StoreError::NoStore { location }) if was_here(location) => gone(location),
+            ConnectError::Store(cause) => another_users(&choice.url, cause).unwrap_or_else(|| cause.into()),
+            error => error.into(),
+        },
+    )
+}
+
+/// One store of `choice` by itself, whatever it holds.
+pub fn single(context: &Context, choice: &RepositoryChoice, url: &str) -> Result<Client, Failure> {
+    Ok(connect(&choice.stores().only(url), Expect::Anything, None, context.interrupt_flag())?)
+}
+
+fn was_used(paths: &LocalPaths, location: &str) -> bool {
+    matches!(Known::of(&paths.state, location).pinned(), Ok(Some(_)))
+}
+
+/// The error for a repository that has disappeared, most likely because its disk is not mounted.
+fn gone(location: &str) -> Failure {
+    let what = format!(
+        "there is no repository at {location}, where this machine has used one: is its disk mounted?"
+    );
+    Failure::new(ErrorKind::NoRepository, what)
+        .hint("mount it, or put back a copy; if it is gone for good, `lifeboat init` makes a new one")
+}
+
+/// If access was denied to another user's directory, returns an error that names the owner.
+fn another_users(url: &str, error: &StoreError) -> Option<Failure> {
+    let StoreError::Denied { .. } = error else { return None };
+    let path = store::directory_of(url)?;
+    let owner = std::fs::metadata(&path).ok()?.uid();
+    if owner == process::own_ids().0 {
+        return None;
+    }
+    let name = Owners::new().user_name(owner).map_or_else(|| owner.to_string(), |name| name.to_string());
+    let path = escape::path(&path);
+    Some(Failure::new(error.kind(), format!("{path} belongs to {name}; run this as {name}")))
+}
+
+/// A repository's config, or the reason why it cannot be read.
+pub type LoadedConfig = Result<Config, ConfigError>;
+
+/// Opens the store or replica set of `choice`, and loads the repository's config.
+pub fn in_use(context: &Context, choice: &RepositoryChoice) -> Result<(Client, LoadedConfig), Failure> {
+    let client = store(context, choice, Expect::Repository)?;
+    let config = load_config(&client);
+    Ok((client, config))
+}
+
+/// The keys that may open a repository.
+#[derive(Debug, Default)]
+pub struct Credentials {
+    /// Identities and passphrases for key slots.
+    pub identities: IdentitySet,
+    /// Exported keys, which need no slot.
+    pub exports: Vec<Exported>,
+}
+
+impl Credentials {
+    fn of_files(choice: &RepositoryChoice) -> Result<Self, Failure> {
+        let mut credentials = Self::default();
+        for path in &choice.identity_files {
+            let contents = Zeroizing::new(read_bounded(path, IDENTITY_MAX_BYTES).map_err(|error| {
+                Failure::of(ErrorKind::Key, &error)
+                    .context("the identity file")
+                    .hint("give an existing identity file, or a passphrase with --passphrase-file FILE")
+            })?);
+            credentials.add_file(&contents, &escape::path(path))?;
+        }
+        Ok(credentials)
+    }
+
+    fn add_file(&mut self, contents: &[u8], name: &str) -> Result<(), Failure> {
+        let unlocked = unlock_file(contents, name, &prompts())?;
+        let contents = unlocked.as_ref().map_or(contents, |unlocked| unlocked.as_slice());
+        let flush = |text: String| SecretText::new(saved::flush_left(&Zeroizing::new(text)));
+        match saved::text(contents).map(flush) {
+            Ok(text) if is_export(text.expose()) => {
+                let exported = Exported::parse(&text);
+                let refused = |error: SlotError| Failure::from(&error).context(name);
+                self.exports.push(exported.map_err(refused)?);
+            }
+            _ => self.identities.add(IdentitySet::parse(contents, name, &prompts())?),
+        }
+        Ok(())
+    }
+
+    /// Loads the identity files and the passphrase, prompting for a passphrase if neither is given.
+    pub fn of(choice: &RepositoryChoice) -> Result<Self, Failure> {
+        let mut credentials = Self::of_files(choice)?;
+        let asked = choice.identity_files.is_empty().then_some(PassphraseSource::Terminal);
+        if let Some(source) = choice.passphrase.clone().or(asked) {
+            credentials.identities.add(passphrase(&source, choice)?);
+        }
+        Ok(credentials)
+    }
+}
+
+/// An identity set holding only the passphrase read from `source`.
+pub fn passphrase(source: &PassphraseSource, choice: &RepositoryChoice) -> Result<IdentitySet, Failure> {
+    Ok(IdentitySet::passphrase(read_passphrase(source, choice)?))
+}
+
+/// Reads the passphrase of `choice`. A terminal prompt first lists any missing configured keys.
+pub fn read_passphrase(source: &PassphraseSource, choice: &RepositoryChoice) -> Result<SecretText, Failure> {
+    let prompt = format!("Passphrase for {}: ", escape::text(&choice.url));
+    if choice.lost_keys.is_empty() || *source != PassphraseSource::Terminal {
+        return source.read(&prompt);
+    }
+    let lost: Vec<String> = choice.lost_keys.iter().map(escape::path).collect();
+    let lost = format!("the configuration names a key that is not on this machine: {}", lost.join(", "));
+    source.read(&format!("lifeboat: {lost}\n{prompt}")).map_err(|failure| match failure.kind() {
+        ErrorKind::Key => failure.context(&lost).hint(
+            "give another key with --identity FILE or LIFEBOAT_IDENTITY_FILE, or a passphrase with \
+             --passphrase-file FILE or LIFEBOAT_PASSPHRASE_FILE",
+        ),
+        _ => failure,
+    })
+}
+
+/// Opens the chosen repository, preferably through a slot of `role`.
+pub fn repository(context: &Context, job: Option<&JobSettings>, role: Role) -> Result<Repository, Failure> {
+    chosen(context, &context.repository(job)?, context.local_paths()?, role)
+}
+
+/// Like [`repository`], and asks early for what a backup or a restore reads first.
+pub fn repository_for(
+    context: &Context,
+    job: Option<&JobSettings>,
+    purpose: Purpose,
+) -> Result<Repository, Failure> {
+    let role = if purpose == Purpose::Restore { Role::Restorer } else { Role::Writer };
+    chosen_for(context, &context.repository(job)?, context.local_paths()?, role, purpose)
+}
+
+/// Opens the chosen repository with a key of at least `role`. `doing` names the operation in errors.
+pub fn able(
+    context: &Context,
+    job: Option<&JobSettings>,
+    role: Role,
+    doing: &str,
+) -> Result<Repository, Failure> {
+    let repository = repository(context, job, role)?;
+    repository.keyring().need(role, doing)?;
+    Ok(repository)
+}
+
+/// Opens the chosen repository to change or delete what others have stored. Refuses a removed key, whose slot
+/// can reappear from a replica that was offline during the removal.
+pub fn changing(
+    context: &Context,
+    job: Option<&JobSettings>,
+    role: Role,
+    doing: &str,
+) -> Result<Repository, Failure> {
+    refuse_single_replica(context, job, doing)?;
+    let repository = able(context, job, role, doing)?;
+    let epoch = revoke::refuse(repository.client(), repository.keyring())?;
+    if let Some(text) = clock::behind(context.clock.now(), [epoch.time].into_iter()) {
+        context.output.warning(&text);
+    }
+    Ok(repository)
+}
+
+/// Fails if the chosen store is one replica of a configured repository.
+pub fn refuse_single_replica(
+    context: &Context,
+    job: Option<&JobSettings>,
+    doing: &str,
+) -> Result<(), Failure> {
+    let choice = context.repository(job)?;
+    let Some(name) = context.replicated_with(&choice.url).filter(|_| choice.replicas.is_empty()) else {
+        return Ok(());
+    };
+    let text = format!("{doing} on a single replica of {name} could destroy data that the others need");
+    Err(Failure::usage(text).hint(format!("use --repo {name}")))
+}
+
+/// True if the record of a snapshot is gone, and nobody has accepted that.
+pub fn has_lost_records(context: &Context, repository: &Repository) -> Result<bool, Failure> {
+    Ok(warn_of_losses(context, &census(context, repository)?))
+}
+
+/// The census of the repository, at the time of `--as-of` if that is given.
+pub fn census(context: &Context, repository: &Repository) -> Result<Census, Failure> {
+    Ok(if context.global.as_of.is_some() { take::past(repository) } else { take::now(repository) }?)
+}
+
+/// Says so, and returns true, if `census` has a loss that nobody has accepted.
+pub fn warn_of_losses(context: &Context, census: &Census) -> bool {
+    warn_if_lost(context, census.open_losses().next().is_some())
+}
+
+/// Like [`warn_of_losses`], for the verdict of a census.
+pub fn warn_if_lost(context: &Context, is_lost: bool) -> bool {
+    if is_lost {
+        context
+            .output
+            .warn("the record of a snapshot is lost and cannot be rebuilt; `lifeboat check` says more");
+    }
+    is_lost
+}
+
+/// Keeps other processes on this machine from writing epoch records, on a store without conditional writes:
+/// two writers would both believe they had won. The lock is an abstract socket, because that excludes other
+/// users too and works on a full disk.
+pub fn lock_epochs(repository: &Repository) -> Result<Option<UnixListener>, Failure> {
+    if repository.config().has_exclusive_create() {
+        return Ok(None);
+    }
+    let name = format!("lifeboat-epochs-{}", repository.id());
+    match SocketAddr::from_abstract_name(&name).and_then(|address| UnixListener::bind_addr(&address)) {
+        Ok(lock) => Ok(Some(lock)),
+        Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => {
+            let text = "another process on this machine is pruning this repository or removing a key";
+            Err(Failure::new(ErrorKind::Busy, text)
+                .hint(format!("try again when it has finished; `ss -xlp | grep {name}` names the process")))
+        }
+        Err(error) => Err(SysError::new("lock", name, error).into()),
+    }
+}
+
+/// Opens the repository `choice`, with its local files in `paths`.
+pub fn chosen(
+    context: &Context,
+    choice: &RepositoryChoice,
+    paths: LocalPaths,
+    role: Role,
+) -> Result<Repository, Failure> {
+    chosen_for(context, choice, paths, role, Purpose::Other)
+}
+
+fn chosen_for(
+    context: &Context,
+    choice: &RepositoryChoice,
+    paths: LocalPaths,
+    role: Role,
+    purpose: Purpose,
+) -> Result<Repository, Failure> {
+    let client = store(context, choice, Expect::Repository)?;
+    prefetch::beside_config(&client, &paths.state, role);
+    let config = match load_config(&client) {
+        Ok(config) => config,
+        Err(error) => return without_config(context, choice, client, paths, &error),
+    };
+    let pinned = choice.fingerprint.as_deref();
+    // Before asking for a passphrase, make sure that this is the right repository.
+    check_fingerprint(&client, &config, pinned, &paths)?;
+    prefetch::beside_key(&client, &paths.state, &config, purpose);
+    let repository = if choice.identity_files.is_empty()
+        && matches!(choice.passphrase, None | Some(PassphraseSource::Terminal))
+    {
+        open_by_hand(&client, &config, choice, role, &paths)?
+    } else {
+        open_with(client, config, &Credentials::of(choice)?, role, pinned, paths)?
+    };
+    warn_of_loss(context, &repository);
+    Ok(repository)
+}
+
+/// Opens a repository with a passphrase typed at the terminal, asking again after a typo.
+fn open_by_hand(
+    client: &Client,
+    config: &Config,
+    choice: &RepositoryChoice,
+    role: Role,
+    paths: &LocalPaths,
+) -> Result<Repository, Failure> {
+    let mut tries = TRIES;
+    loop {
+        let typed = passphrase(&PassphraseSource::Terminal, choice)?;
+        let (client, config, pinned) = (client.clone(), config.clone(), choice.fingerprint.as_deref());
+        let opened = Repository::open(client, config, &typed, role, pinned, paths.clone());
+        tries -= 1;
+        match opened {
+            Err(OpenError::Slot(SlotError::WrongPassphrase { .. })) if tries > 0 => {
+                prompts().message("This passphrase does not open the repository; try again.");
+            }
+            opened => return opened.map_err(Failure::from),
+        }
+    }
+}
+
+/// Opens a repository given its config: with a matching exported key, or else through a key slot.
+pub fn open_with(
+    client: Client,
+    mut config: Config,
+    credentials: &Credentials,
+    role: Role,
+    pinned: Option<&str>,
+    paths: LocalPaths,
+) -> Result<Repository, Failure> {
+    let id = config.public.id;
+    let own = credentials.exports.iter().find(|export| export.public().id == id);
+    let opened = match own {
+        Some(export) => {
+            export.complete(&mut config);
+            let keyring = export.keyring(&config, SystemClock.now())?;
+            Repository::from_parts(client, config, keyring, pinned, paths)
+        }
+        None if credentials.identities.is_empty() && !credentials.exports.is_empty() => {
+            return Err(Failure::new(
+                ErrorKind::Key,
+                format!("the exported key belongs to another repository; this one has the id {id}"),
+            ));
+        }
+        None => Repository::open(client, config, &credentials.identities, role, pinned, paths),
+    };
+    opened.map_err(Failure::from)
+}
+
+/// Opens a repository whose config is lost. This needs an exported key, which contains the same data.
+pub fn without_config(
+    context: &Context,
+    choice: &RepositoryChoice,
+    client: Client,
+    paths: LocalPaths,
+    error: &ConfigError,
+) -> Result<Repository, Failure> {
+    let failure = match (error.kind(), context.global.as_of) {
+        // With `--as-of`, do not suggest creating a repository.
+        (ErrorKind::NoRepository, Some(time)) => {
+            let (place, time) = (client.location(), format::rfc3339(time));
+            Failure::new(ErrorKind::NoRepository, format!("there was no repository at {place} at {time} yet"))
+                .hint("name a later time; times without a zone are those of this machine")
+        }
+        // The repository was used before, so suggest mounting its disk rather than creating a new one.
+        (ErrorKind::NoRepository, None)
+            if matches!(error, ConfigError::NoRepository { .. }) && was_used(&paths, &client.location()) =>
+        {
+            gone(&client.location())
+        }
+        _ => Failure::from(error),
+    };
+    let lost = matches!(error.kind(), ErrorKind::NoRepository | ErrorKind::Damage);
+    let is_foreign = matches!(error, ConfigError::Foreign { .. } | ConfigError::Occupied { .. });
+    if !lost || is_foreign || choice.identity_files.is_empty() {
+        return Err(failure);
+    }
+    let credentials = Credentials::of_files(choice)?;
+    let Some(export) = credentials.exports.first() else { return Err(failure) };
+    let (config, keyring) = export.rebuild_config(context.clock.now())?;
+    if !copies::is_of(&client, &keyring)? {
+        let text = format!("the exported key belongs to another repository than {}", client.location());
+        return Err(if error.kind() == ErrorKind::Damage {
+            Failure::new(ErrorKind::Key, text)
+        } else {
+            failure
+        });
+    }
+    let opened = Repository::from_parts(client, config, keyring, choice.fingerprint.as_deref(), paths)?;
+    context.output.note(&format!(
+        "lifeboat: warning: {}; using the settings in the exported key instead",
+        escape::lines(failure.message())
+    ));
+    warn_of_loss(context, &opened);
+    Ok(opened)
+}
+
+/// Warns if the repository has lost snapshots that this machine made. The repository may have been rolled
+/// back, in which case `latest` may be an older snapshot. Every command repeats the warning until it is
+/// acknowledged.
+fn warn_of_loss(context: &Context, repository: &Repository) {
+    if context.global.as_of.is_some() {
+        return;
+    }
+    let lost = take::lost_heads(repository);
+    let Some(first) = lost.first() else { return };
+    context.has_lost_snapshots.set(true);
+    let options: Vec<String> = lost.iter().map(|key| format!("--accept {key}")).collect();
+    context.output.warning(&format!(
+        "the repository has lost {first}, which this machine made; somebody may have replaced it with an \
+         older state; if it was removed on purpose, run `lifeboat check {}`",
+        options.join(" ")
+    ));
+}

@@ -1,0 +1,30 @@
+//! Reads a plan file, and reports its mistakes and warnings.
+
+use std::path::Path;
+
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::base::error_kind::ErrorKind;
+use crate::plan::file::check::{check, warnings};
+use crate::plan::file::model::PlanFile;
+use crate::schema::mistake;
+use crate::sys::file::read_text;
+use crate::text::escape;
+
+const FILE_MAX_BYTES: u64 = 4 << 20;
+
+pub fn read(path: &Path, context: &Context) -> Result<(String, PlanFile), Failure> {
+    let source = read_text(path, FILE_MAX_BYTES).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
+    let shown = escape::path(path);
+    let mistakes = match check(&source) {
+        Ok(file) => {
+            warnings(&source).iter().for_each(|warning| context.output.warning(&warning.in_a_line(path)));
+            return Ok((source, file));
+        }
+        Err(mistakes) => mistakes,
+    };
+    let told: Vec<String> =
+        mistakes.iter().map(|mistake| mistake.for_people(path, context.output.style)).collect();
+    let count = mistake::count(&mistakes);
+    Err(Failure::usage(format!("the plan file {shown} has {count}\n{}", told.concat().trim_end())))
+}

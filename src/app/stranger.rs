@@ -1,0 +1,89 @@
+//! Opens a repository as a machine that has never seen it: with the user's key, and without any local files.
+//!
+//! A cache or a remembered state could make a repository look whole that nobody else can use.
+
+use std::cell::{Cell, OnceCell};
+
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::Failure;
+use crate::app::opening::{self, Credentials};
+use crate::app::scratch::Scratch;
+use crate::base::error_kind::ErrorKind;
+use crate::base::role::Role;
+use crate::maintain::recover::survey::Opener;
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::open::pin::Known;
+use crate::repo::open::stores::load_config;
+use crate::repo::open::{LocalPaths, Repository};
+use crate::store::client::Client;
+
+pub struct Stranger<'a> {
+    context: &'a Context,
+    choice: &'a RepositoryChoice,
+    /// Asked for only once.
+    credentials: OnceCell<Credentials>,
+    keyring: Option<Keyring>,
+    scratch: Scratch,
+    openings: Cell<u32>,
+}
+
+impl<'a> Stranger<'a> {
+    pub fn new(context: &'a Context, choice: &'a RepositoryChoice) -> Result<Self, Failure> {
+        let scratch = Scratch::create(None, "fresh", context)?;
+        Ok(Self {
+            context,
+            choice,
+            credentials: OnceCell::new(),
+            keyring: None,
+            scratch,
+            openings: Cell::new(0),
+        })
+    }
+
+    /// Like [`Self::new`], with the key that has opened `repository`, so that nobody is asked twice.
+    pub fn with_key_of(
+        context: &'a Context,
+        choice: &'a RepositoryChoice,
+        repository: &Repository,
+    ) -> Result<Self, Failure> {
+        Ok(Self { keyring: Some(repository.keyring().clone()), ..Self::new(context, choice)? })
+    }
+
+    /// The fingerprint that the configuration gives the repository, or that this machine knows it by.
+    pub fn pin_for(&self, client: &Client) -> Option<String> {
+        let known = || Known::of(&self.context.state_dir().ok()?, &client.location()).pinned().ok()?;
+        self.choice.fingerprint.clone().or_else(known)
+    }
+}
+
+impl Opener for Stranger<'_> {
+    type Error = Failure;
+
+    fn open(&self, client: Client) -> Result<Repository, Failure> {
+        let below = self.scratch.path.join(self.openings.replace(self.openings.get() + 1).to_string());
+        let listener = self.context.listener.clone();
+        let paths = LocalPaths { cache: below.join("cache"), state: below.join("state"), listener };
+        let config = match load_config(&client) {
+            Ok(config) => config,
+            Err(error) => return opening::without_config(self.context, self.choice, client, paths, &error),
+        };
+        if let Some(keyring) =
+            self.keyring.clone().filter(|one| one.contents().keys.len() == config.public.generations.len())
+        {
+            return Ok(Repository::from_parts(client, config, keyring, None, paths)?);
+        }
+        let credentials = match self.credentials.get() {
+            Some(credentials) => credentials,
+            None => {
+                let read = Credentials::of(self.choice)?;
+                self.credentials.get_or_init(|| read)
+            }
+        };
+        let pinned = self.pin_for(&client);
+        opening::open_with(client, config, credentials, Role::Restorer, pinned.as_deref(), paths)
+    }
+
+    fn kind_of(error: &Failure) -> ErrorKind {
+        error.kind()
+    }
+}

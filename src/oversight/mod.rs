@@ -1,0 +1,6 @@
+//! Floor 14: gathers what `health` judges, from this machine and its repositories, and states this host's part there.
+
+pub mod fleet;
+pub mod health;
+pub mod logs;
+pub mod stating;
