@@ -8,8 +8,6 @@ use crate::crypto::error::CryptoError;
 use crate::drill::error::DrillError;
 use crate::filter::FilterError;
 use crate::health::logs::LogError;
-use crate::job::caller::JobFailure;
-use crate::job::error::{Hook, JobError};
 use crate::maintain::check::error::CheckError;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::lock;
@@ -46,7 +44,6 @@ use crate::sys::error::SysError;
 use crate::sys::http::HttpError;
 use crate::sys::journal::JournalError;
 use crate::sys::lock::{LockError, holder};
-use crate::system::freeze::FreezeError;
 use crate::system::model::ModelError;
 use crate::system::rebuild::error::RebuildError;
 use crate::text::style::Style;
@@ -86,7 +83,7 @@ without_hint! {
     HostsError, ImportError, SysError, WalError, lock::LockError,
 }
 
-by_value! { ConnectError, JobError, OpenError, PlanError, RemakeError, RunbookError, BrowseError, BackupError, RestoreError, SourceError,
+by_value! { ConnectError, OpenError, PlanError, RemakeError, RunbookError, BrowseError, BackupError, RestoreError, SourceError,
     SettingsError, CollectError, ConfigError, StoreError,
 }
 
@@ -114,46 +111,6 @@ impl From<&ConnectError> for Failure {
             ConnectError::NoReplica(cause) => Failure::from(cause).context(error),
             ConnectError::Set(_) => Failure::of(error.kind(), error),
         }
-    }
-}
-
-impl From<&JobError> for Failure {
-    fn from(error: &JobError) -> Self {
-        let failure = Failure::of(error.kind(), error);
-        match error {
-            JobError::Busy { .. } => failure.naming_job(),
-            JobError::ThawedEarly { .. } => failure.naming_job().hint(
-                "make `deadline` longer, or find out why the snapshot takes so long; nothing was backed up",
-            ),
-            JobError::Freeze(FreezeError::Thaw { .. }) => {
-                failure.hint("run the commands of `thaw` by hand NOW")
-            }
-            JobError::Hook { hook: Hook::Before, .. } | JobError::Freeze(_) => {
-                failure.hint("nothing was backed up")
-            }
-            JobError::Project(_) => {
-                failure.hint("`compose` needs the project's containers; `docker compose create` makes them")
-            }
-            _ => failure,
-        }
-    }
-}
-
-impl JobFailure for Failure {
-    fn status(&self) -> u8 {
-        self.exit_status()
-    }
-
-    fn text(&self) -> &str {
-        self.message()
-    }
-
-    fn besides(self, other: &Self) -> Self {
-        self.and(other)
-    }
-
-    fn after_valid_backup(self) -> Self {
-        self.hint("the backup itself is valid")
     }
 }
 

@@ -20,3 +20,13 @@ macro_rules! object {
         object
     }};
 }
+
+/// Copies parsed arguments into the request of a lower floor: `request!(args => Request { host, force })`.
+macro_rules! request {
+    ($args:expr => $request:path { $($name:ident $(: $value:expr)?),* }) => {{
+        $(let $name = request!(@ $args, $name $(, $value)?);)*
+        $request { $($name),* }
+    }};
+    (@ $args:expr, $name:ident) => { Clone::clone(&$args.$name) };
+    (@ $args:expr, $name:ident, $value:expr) => { $value };
+}

@@ -9,7 +9,6 @@ mod macros;
 
 pub mod args;
 pub mod commands;
-mod databases;
 pub mod guides;
 pub mod manual;
 pub mod manual_files;

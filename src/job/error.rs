@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
 use crate::sys::error::SysError;
 use crate::sys::lock::{LockError, holder};
@@ -62,6 +63,28 @@ impl JobError {
             | JobError::Freeze(_)
             | JobError::Volume(_)
             | JobError::ThawedEarly { .. } => ErrorKind::Failed,
+        }
+    }
+}
+
+impl From<JobError> for Failure {
+    fn from(error: JobError) -> Self {
+        let failure = Failure::of(error.kind(), &error);
+        match error {
+            JobError::Busy { .. } => failure.naming_job(),
+            JobError::ThawedEarly { .. } => failure.naming_job().hint(
+                "make `deadline` longer, or find out why the snapshot takes so long; nothing was backed up",
+            ),
+            JobError::Freeze(FreezeError::Thaw { .. }) => {
+                failure.hint("run the commands of `thaw` by hand NOW")
+            }
+            JobError::Hook { hook: Hook::Before, .. } | JobError::Freeze(_) => {
+                failure.hint("nothing was backed up")
+            }
+            JobError::Project(_) => {
+                failure.hint("`compose` needs the project's containers; `docker compose create` makes them")
+            }
+            _ => failure,
         }
     }
 }

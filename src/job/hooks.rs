@@ -5,51 +5,53 @@
 
 use std::time::Duration;
 
+use crate::app::context::Context;
+use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Interrupt;
 use crate::job::after::Done;
-use crate::job::caller::{Caller, JobFailure};
 use crate::job::error::{Hook, JobError};
-use crate::job::spec::Job;
+use crate::settings::model::Job;
 use crate::sys::command::{Cut, Input, Invocation};
 
 const HOOK_LIMIT: Duration = Duration::from_secs(3600);
 
 /// Runs `work` between the hooks of `job`.
-pub(super) fn around<C: Caller>(
-    job: &Job,
-    caller: &C,
-    work: impl FnOnce() -> Result<Done, C::Failure>,
-) -> Result<Done, C::Failure> {
-    let (hooks, interrupt) = (&job.hooks, caller.interrupt());
+pub(super) fn around(
+    job @ (name, settings): Job<'_>,
+    context: &Context,
+    work: impl FnOnce() -> Result<Done, Failure>,
+) -> Result<Done, Failure> {
+    let (hooks, interrupt) = (&settings.hooks, context.interrupt_flag());
     let begun =
         hooks.before.iter().try_for_each(|script| run(job, Hook::Before, script, &[], Some(interrupt)));
-    let done = begun.map_err(C::Failure::from).and_then(|()| work());
+    let done = begun.map_err(Failure::from).and_then(|()| work());
     if interrupt.is_set() && !hooks.after.is_empty() {
-        caller.note(&format!("interrupted; the hook `after` of job {} still runs", job.name));
+        context.output.note(&format!("interrupted; the hook `after` of job {name} still runs"));
     }
     let facts = facts(done.as_ref());
     // Every `after` hook runs, even if an earlier one failed.
     let undone = hooks.after.iter().map(|script| run(job, Hook::After, script, &facts, None));
-    let undone = undone.fold(Ok(()), Result::and).map_err(C::Failure::from);
+    let undone = undone.fold(Ok(()), Result::and).map_err(Failure::from);
     let failure = match (done, undone) {
         (Ok(done), Ok(())) => return Ok(done),
-        (Ok(_), Err(hook)) => hook.after_valid_backup(),
+        (Ok(_), Err(hook)) => hook.hint("the backup itself is valid"),
         (Err(failure), Ok(())) => failure,
-        (Err(failure), Err(hook)) => failure.besides(&hook),
+        (Err(failure), Err(hook)) => failure.and(&hook),
     };
     Err(failed(job, failure))
 }
 
 /// Runs the `on_failure` hooks of `job`; returns `failure` with any hook errors appended.
-pub fn failed<F: JobFailure>(job: &Job, failure: F) -> F {
+pub fn failed(job @ (_, settings): Job<'_>, failure: Failure) -> Failure {
     let facts = facts(Err(&failure));
-    let failures = job.hooks.on_failure.iter().map(|script| run(job, Hook::OnFailure, script, &facts, None));
-    failures.filter_map(Result::err).fold(failure, |failure, hook| failure.besides(&hook.into()))
+    let failures =
+        settings.hooks.on_failure.iter().map(|script| run(job, Hook::OnFailure, script, &facts, None));
+    failures.filter_map(Result::err).fold(failure, |failure, hook| failure.and(&hook.into()))
 }
 
 /// The variables that describe the result to hooks.
-fn facts(done: Result<&Done, &impl JobFailure>) -> Vec<(&'static str, String)> {
+fn facts(done: Result<&Done, &Failure>) -> Vec<(&'static str, String)> {
     match done {
         Ok(done) => vec![
             ("LIFEBOAT_STATUS", done.shortfall().map_or(0, ErrorKind::exit_status).to_string()),
@@ -57,15 +59,15 @@ fn facts(done: Result<&Done, &impl JobFailure>) -> Vec<(&'static str, String)> {
         ],
         Err(failure) => {
             vec![
-                ("LIFEBOAT_STATUS", failure.status().to_string()),
-                ("LIFEBOAT_ERROR", failure.text().to_owned()),
+                ("LIFEBOAT_STATUS", failure.exit_status().to_string()),
+                ("LIFEBOAT_ERROR", failure.message().to_owned()),
             ]
         }
     }
 }
 
 fn run(
-    job: &Job,
+    (name, settings): Job<'_>,
     hook: Hook,
     script: &str,
     facts: &[(&str, String)],
@@ -74,7 +76,7 @@ fn run(
     // Both output streams become part of the message if the command fails.
     let words = ["-c", "exec >&2; exec /bin/sh -c \"$1\"", "sh", script];
     let mut shell = Invocation::new("/bin/sh", words).without_secrets();
-    shell = shell.within(job.hooks.time_limit.unwrap_or(HOOK_LIMIT)).variable("LIFEBOAT_JOB", &job.name);
+    shell = shell.within(settings.hooks.timeout.unwrap_or(HOOK_LIMIT)).variable("LIFEBOAT_JOB", name);
     for (name, value) in facts {
         shell = shell.variable(name, value);
     }
@@ -83,5 +85,5 @@ fn run(
         return Ok(());
     }
     let is_interrupted = matches!(finished.cut, Some(Cut::Interrupted));
-    Err(JobError::Hook { name: job.name.clone(), hook, ending: finished.describe(), is_interrupted })
+    Err(JobError::Hook { name: name.to_owned(), hook, ending: finished.describe(), is_interrupted })
 }

@@ -1,16 +1,18 @@
-//! Floor 10: runs one backup job, from its lock to what follows its snapshot.
+//! Floor 15: runs one backup job, from its lock to what follows its snapshot.
 //!
-//! `run` has the order: the hook `before`, the sources with their project and dumps, the snapshot while the
-//! files are held `still`, what comes `after` it, and the other hooks. The settings are typed (`spec`). They
-//! are asked of the `caller` only once `before` has run, because that hook may mount the disk, write the
-//! list of files or fetch a password. Who is told of the result is the caller's matter.
+//! `watched` takes the lock, and tells of the result. Between the `hooks`, `run` has the order: the sources with their
+//! project and dumps, the snapshot while the files are held `still`, and what comes `after` it. The `task` is worked out
+//! only once the hook `before` has run, because that may mount the disk, write the list of files or fetch a password.
 
 pub mod after;
-pub mod caller;
+pub mod databases;
 pub mod dumps;
 pub mod error;
 pub mod hooks;
 mod project;
+pub mod request;
 pub mod run;
 pub mod spec;
 mod still;
+pub mod task;
+pub mod watched;

@@ -1,101 +1,179 @@
 //! The order of a job's steps.
 
+use std::cell::RefCell;
 use std::path::Path;
 
+use crate::app::console::Progress;
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::{CommandResult, Failure};
+use crate::app::{disks, locks, opening, replicas};
 use crate::backup;
 use crate::backup::error::BackupError;
+use crate::backup::options::BackupOptions;
 use crate::backup::prepare::{Resolved, prepare};
 use crate::backup::restart;
+use crate::base::monitor::Interrupt;
 use crate::health::change::suspicion;
+use crate::health::record::{Figures, Record, Records};
 use crate::job::after::{self, Done};
-use crate::job::caller::Caller;
 use crate::job::error::JobError;
-use crate::job::spec::{Job, Work};
-use crate::job::{hooks, project, still};
-use crate::sys::clock::SystemClock;
+use crate::job::request::Request;
+use crate::job::spec::{Destination, Work};
+use crate::job::{databases, project, still, task};
+use crate::oversight::stating::Reached;
+use crate::repo::open::prefetch::Purpose;
+use crate::settings::model::Job;
 use crate::sys::file::create_private_dir;
 use crate::sys::lock::{Lock, LockError};
 use crate::system::capture::contribute::SystemContributor;
 use crate::system::coverage::Scope;
 
-/// A job that no other process runs: one might stop an application that the other is about to start.
-#[derive(Debug)]
-pub struct Reserved<'a> {
-    job: &'a Job,
-    _lock: Lock,
+/// Maximum number of warnings quoted in the alarm for an incomplete backup.
+const WARNINGS_QUOTED: usize = 10;
+
+/// Shows a finished backup. It is called before the hook `after`, which may take long.
+pub type Show<'a> = &'a dyn Fn(&Done) -> CommandResult;
+
+/// Takes the lock of the job `name`, in the state directory. Of two runs, one might stop an application that the
+/// other is about to start.
+pub fn reserve(name: &str, state: &Path) -> Result<Lock, JobError> {
+    let directory = state.join("jobs");
+    create_private_dir(&directory)?;
+    let file = blake3::hash(name.as_bytes()).to_hex()[..32].to_owned();
+    match Lock::acquire(&directory.join(format!("{file}.lock"))) {
+        Ok(lock) => Ok(lock),
+        Err(LockError::Busy { pid, .. }) => Err(JobError::Busy { name: name.to_owned(), pid }),
+        Err(error) => Err(error.into()),
+    }
 }
 
-impl<'a> Reserved<'a> {
-    /// Takes the job's lock, which lies in the state directory `state`.
-    pub fn new(job: &'a Job, state: &Path) -> Result<Self, JobError> {
-        let directory = state.join("jobs");
-        create_private_dir(&directory)?;
-        let file = blake3::hash(job.name.as_bytes()).to_hex()[..32].to_owned();
-        match Lock::acquire(&directory.join(format!("{file}.lock"))) {
-            Ok(lock) => Ok(Self { job, _lock: lock }),
-            Err(LockError::Busy { pid, .. }) => Err(JobError::Busy { name: job.name.clone(), pid }),
-            Err(error) => Err(error.into()),
+/// One backup, with or without a job.
+pub struct Run<'a> {
+    request: &'a Request,
+    context: &'a Context,
+    job: Option<Job<'a>>,
+    interrupt: &'a Interrupt,
+    /// How far the backup got with its repository.
+    pub reached: RefCell<Reached>,
+    /// The figures and the warnings for the notification. They stand even if the hook `after` fails.
+    pub findings: RefCell<(Figures, String)>,
+}
+
+impl<'a> Run<'a> {
+    pub fn new(request: &'a Request, context: &'a Context, job: Option<Job<'a>>) -> Result<Self, Failure> {
+        let (reached, findings) = Default::default();
+        Ok(Self { request, context, job, interrupt: context.interrupt()?, reached, findings })
+    }
+
+    fn choice(&self) -> Result<RepositoryChoice, Failure> {
+        self.context.repository(self.job.map(|(_, job)| job))
+    }
+
+    /// Makes the snapshot, and does what follows it.
+    pub fn back_up(&self, show: Show<'_>) -> Result<Done, Failure> {
+        let work = self.work()?;
+        let mut first = Some(self.resolve(&work)?);
+        let destination = self.destination()?;
+        let progress = self.progress();
+        let engine =
+            backup::Context { monitor: &*progress, interrupt: self.interrupt, clock: self.context.clock };
+        let report = restart::until_valid(&work.options, &engine, || {
+            let resolved = first.take().map_or_else(|| self.resolve(&work), Ok)?;
+            let repository = destination.repository.clone();
+            let runners = still::Runners::new(&work, engine.interrupt);
+            let (resolved, held) = still::hold(
+                &work,
+                &repository.state_dir(),
+                resolved,
+                &runners,
+                self.interrupt,
+                &self.context.output,
+            )?;
+            let result = backup::run::backup(repository, &work.options, resolved, &engine);
+            held.release(&self.context.output);
+            Ok::<_, Failure>(result)
+        })?;
+        drop(progress);
+        let done = after::follow(report, &work, &destination, self.earlier().as_ref(), self.interrupt);
+        self.backed_up(&done)?;
+        show(&done)?;
+        Ok(done)
+    }
+
+    /// What a backup would read. No hook runs.
+    pub fn preview(&self) -> Result<(BackupOptions, Resolved), Failure> {
+        let work = self.work()?;
+        let resolved = self.resolve(&work)?;
+        Ok((work.options, resolved))
+    }
+
+    /// The databases come after the project, because its absence explains that of their containers.
+    fn work(&self) -> Result<Work, Failure> {
+        let mut work = task::work(self.request, self.context, self.job)?;
+        if let Some(spec) = &work.project {
+            work.project_record = Some(project::add(spec, &mut work.options)?);
         }
+        work.dumps = self.job.map_or(Ok(Vec::new()), |(_, job)| databases::dumps(job, self.context))?;
+        Ok(work)
     }
 
-    /// Backs up between the job's hooks.
-    pub fn run<C: Caller>(&self, caller: &C) -> Result<Done, C::Failure> {
-        hooks::around(self.job, caller, || back_up(caller))
+    /// Finds the sources, and adds the dumps and the system's state.
+    fn resolve(&self, work: &Work) -> Result<Resolved, BackupError> {
+        let interrupt = self.interrupt;
+        let mut attached: Vec<_> = work.dumps.iter().map(|dump| dump.contributor(interrupt)).collect();
+        attached.extend(work.project_record.clone().map(|record| Box::new(record) as _));
+        let prepared = prepare(&work.options)?;
+        if let Some(options) = &work.system {
+            let scope =
+                Scope { sources: prepared.source_paths(), rules: prepared.rules(), spared: Vec::new() };
+            let (stores, wishes) = (work.options.filter.own.clone(), work.boot.clone());
+            attached.push(Box::new(SystemContributor::new(
+                options.clone(),
+                scope,
+                stores,
+                wishes,
+                interrupt.clone(),
+            )));
+        }
+        let mut resolved = prepared.attach(attached)?;
+        if let Some(before) = self.earlier() {
+            resolved.judge = Some(Box::new(move |counts| suspicion(&before, counts).map(|(sign, _)| sign)));
+        }
+        Ok(resolved)
     }
-}
 
-/// Makes the snapshot, and does what follows it. By itself, this is a backup without a job.
-pub fn back_up<C: Caller>(caller: &C) -> Result<Done, C::Failure> {
-    let work = complete(caller)?;
-    let mut first = Some(resolve(&work, caller)?);
-    let destination = caller.destination()?;
-    let progress = caller.progress();
-    let engine = backup::Context { monitor: &*progress, interrupt: caller.interrupt(), clock: &SystemClock };
-    let report = restart::until_valid(&work.options, &engine, || {
-        let resolved = first.take().map_or_else(|| resolve(&work, caller), Ok)?;
-        let repository = destination.repository.clone();
-        let runners = still::Runners::new(&work, engine.interrupt);
-        let (resolved, held) = still::hold(&work, &repository.state_dir(), resolved, &runners, caller)?;
-        let result = backup::run::backup(repository, &work.options, resolved, &engine);
-        held.release(caller);
-        Ok::<_, C::Failure>(result)
-    })?;
-    drop(progress);
-    let done = after::follow(report, &work, &destination, caller.earlier().as_ref(), caller.interrupt());
-    caller.backed_up(&done)?;
-    Ok(done)
-}
+    fn destination(&self) -> Result<Destination, Failure> {
+        self.reached.replace(Reached::Refused);
+        let repository =
+            opening::repository_for(self.context, self.job.map(|(_, job)| job), Purpose::Backup)?;
+        self.reached.replace(Reached::Open(Box::new(repository.clone())));
+        let (choice, local) = (self.choice()?, self.context.local_paths()?);
+        Ok(Destination { repository, title: choice.title(), windows: choice.windows, local })
+    }
 
-/// The caller's work, with the paths of its project and with its dumps.
-pub fn complete<C: Caller>(caller: &C) -> Result<Work, C::Failure> {
-    let mut work = caller.work()?;
-    if let Some(spec) = &work.project {
-        work.project_record = Some(project::add(spec, &mut work.options)?);
+    /// Backups without a job often have different sources, so they are not compared.
+    fn earlier(&self) -> Option<Record> {
+        Records::open(&self.context.state_dir().ok()?).load("backup", self.job?.0)
     }
-    work.dumps = caller.dumps()?;
-    Ok(work)
-}
 
-/// Finds the sources, and adds the dumps and the system's state.
-pub fn resolve(work: &Work, caller: &impl Caller) -> Result<Resolved, BackupError> {
-    let interrupt = caller.interrupt();
-    let mut attached: Vec<_> = work.dumps.iter().map(|dump| dump.contributor(interrupt)).collect();
-    attached.extend(work.project_record.clone().map(|record| Box::new(record) as _));
-    let prepared = prepare(&work.options)?;
-    if let Some(options) = &work.system {
-        let scope = Scope { sources: prepared.source_paths(), rules: prepared.rules(), spared: Vec::new() };
-        let (stores, wishes) = (work.options.filter.own.clone(), work.boot.clone());
-        attached.push(Box::new(SystemContributor::new(
-            options.clone(),
-            scope,
-            stores,
-            wishes,
-            interrupt.clone(),
-        )));
+    fn progress(&self) -> Box<dyn Progress> {
+        let replicas = self.choice().map(|choice| choice.replicas).unwrap_or_default();
+        let buckets = replicas.iter().filter(|one| one.url.starts_with("s3://")).count();
+        let progress = self.context.output.progress();
+        progress.watch_traffic(&self.context.counters, buckets as u64);
+        progress
     }
-    let mut resolved = prepared.attach(attached)?;
-    if let Some(before) = caller.earlier() {
-        resolved.judge = Some(Box::new(move |counts| suspicion(&before, counts).map(|(sign, _)| sign)));
+
+    fn backed_up(&self, done: &Done) -> Result<(), Failure> {
+        let (context, warnings) = (self.context, &done.report.warnings);
+        let quoted = if done.report.faults > 0 { warnings.len().min(WARNINGS_QUOTED) } else { 0 };
+        self.findings.replace((done.figures.clone(), warnings[..quoted].join("\n")));
+        disks::remember(context, &self.choice()?);
+        done.warnings.iter().for_each(|text| context.output.warning(text));
+        if let Reached::Open(repository) = &*self.reached.borrow() {
+            replicas::warn(context, repository.client(), done.replicas.as_ref());
+        }
+        done.unlocked.iter().for_each(|one| locks::report_failures(context, &one.store, &one.objects));
+        Ok(())
     }
-    Ok(resolved)
 }

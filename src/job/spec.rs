@@ -1,7 +1,5 @@
 //! The settings of a job, free of flags, variables and the configuration's syntax.
 
-use std::time::Duration;
-
 use crate::backup::options::BackupOptions;
 use crate::job::dumps::Dump;
 use crate::maintain::lock::windows::Windows;
@@ -13,23 +11,6 @@ use crate::system::capture::contribute::BootWishes;
 use crate::system::container::record::ProjectContributor;
 use crate::system::freeze::FreezeSpec;
 use crate::system::volume::Method;
-
-/// What is known of a job before it runs.
-#[derive(Clone, Debug)]
-pub struct Job {
-    pub name: String,
-    pub hooks: Hooks,
-}
-
-/// Scripts for `sh -c`.
-#[derive(Clone, Debug, Default)]
-pub struct Hooks {
-    pub before: Vec<String>,
-    pub after: Vec<String>,
-    pub on_failure: Vec<String>,
-    /// For each script; an hour if `None`.
-    pub time_limit: Option<Duration>,
-}
 
 /// What goes into the snapshot.
 pub struct Work {

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
+use crate::app::output::Output;
 use crate::backup::guard::FilesGuard;
 use crate::backup::prepare::Resolved;
 use crate::base::error_kind::chain;
 use crate::base::monitor::Interrupt;
-use crate::job::caller::Caller;
 use crate::job::error::JobError;
 use crate::job::spec::Work;
 use crate::sys::file::create_private_dir;
@@ -43,9 +43,10 @@ pub(super) fn hold<'r>(
     state_dir: &Path,
     resolved: Resolved,
     runners: &'r Runners,
-    caller: &impl Caller,
+    interrupt: &Interrupt,
+    output: &Output,
 ) -> Result<(Resolved, Held<'r>), JobError> {
-    let (name, interrupt) = (&runners.name, caller.interrupt());
+    let name = &runners.name;
     let Some(method) = &work.volumes else {
         let resolved = match work.freeze.clone() {
             Some(spec) => {
@@ -61,7 +62,7 @@ pub(super) fn hold<'r>(
     let lock = Lock::acquire(&dir.join(format!("{file}.lock")))?;
     let record = dir.join(format!("{file}.json"));
     if volume::clean(&record, &runners.remover)? > 0 {
-        caller.warn(&format!("job {name}: an earlier run was killed; the snapshots it left were removed"));
+        output.warn(&format!("job {name}: an earlier run was killed; the snapshots it left were removed"));
     }
     let mounts = Mounts::of_system()?;
     let sources = resolved.source_paths();
@@ -81,10 +82,10 @@ pub(super) fn hold<'r>(
 
 impl Held<'_> {
     /// Removes the volume snapshots. A failure is only a warning, because the next run cleans up.
-    pub fn release(self, caller: &impl Caller) {
+    pub fn release(self, output: &Output) {
         if let Some(Err(error)) = self.made.map(VolumeSnapshots::remove) {
             let why = chain(&error);
-            caller.warn(&format!("a file system snapshot could not be removed, and still uses space: {why}"));
+            output.warn(&format!("a file system snapshot could not be removed, and still uses space: {why}"));
         }
     }
 }

@@ -7,6 +7,7 @@ pub mod check;
 pub mod database;
 pub mod doubts;
 pub mod environment;
+pub mod excludes;
 pub mod fleet;
 pub mod former;
 pub mod global;

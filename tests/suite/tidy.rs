@@ -26,11 +26,12 @@ const FLOORS: &[&[&str]] = &[
     &["database"],
     &["runbook", "plan", "remake"],
     &["health", "rescue"],
-    &["drill", "job", "portal", "settings"],
+    &["drill", "portal", "settings"],
     &["app"],
     &["notifying"],
     &["kit"],
     &["oversight"],
+    &["job"],
     &["cli"],
 ];
 

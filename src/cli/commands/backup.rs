@@ -1,38 +1,23 @@
 //! `lifeboat backup`: takes a snapshot.
 
-mod caller;
-pub mod excludes;
 mod report;
-mod task;
 
 use std::ffi::OsString;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
-use std::time::Duration;
 
-use crate::app::choosing;
 use crate::app::context::Context;
-use crate::app::deadline::Deadline;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
-use crate::cli::commands::backup::caller::CommandLine;
-use crate::cli::commands::backup::excludes::ExcludeArgs;
 use crate::cli::commands::backup::report::dry_run;
-use crate::cli::commands::backup::task::chosen;
-use crate::health::record::Records;
-use crate::job::hooks;
-use crate::job::run::{Reserved, back_up, complete, resolve};
-use crate::notify::alarm::advice;
-use crate::notify::event::{Outcome as EventOutcome, Severity};
-use crate::notifying::{self, Activity};
-use crate::oversight::{fleet, stating};
-use crate::settings::model::Job;
+use crate::job::request::{Reading, Request, Stream};
+use crate::job::run::Run;
+use crate::job::task::chosen;
+use crate::job::watched::run_one;
+use crate::notifying;
+use crate::settings::excludes::ExcludeArgs;
 use crate::settings::values::{parse_host, parse_tag, parse_time};
-use crate::text::escape;
-
-/// How long an interrupted backup may take to finish its uploads.
-const UPLOAD_GRACE: Duration = Duration::from_secs(15);
 
 /// Take a snapshot of files, or of a program's output
 ///
@@ -202,14 +187,21 @@ pub struct StreamArgs {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    let chosen = chosen(args, context)?;
+    let request = args.request();
+    let chosen = chosen(&request, context)?;
     context.question_settings();
     let several = chosen.len() > 1;
     let mut worst: Option<Outcome> = None;
     let mut failures: Vec<Failure> = Vec::new();
     for job in chosen {
-        let result =
-            if args.reading.dry_run { preview(args, context, job) } else { run_one(args, context, job) };
+        let result = if args.reading.dry_run {
+            let previewed = Run::new(&request, context, job).and_then(|run| run.preview());
+            previewed.and_then(|(options, resolved)| dry_run(context, job, &options, resolved))
+        } else {
+            run_one(&request, context, job, &|done| {
+                report::print_result(context, job, &done.report, done.replicas.as_ref())
+            })
+        };
         if several {
             // Send this job's notifications now, without waiting for the other jobs.
             notifying::finish(context, ErrorKind::Interrupted.exit_status());
@@ -234,87 +226,16 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     }
 }
 
-/// Runs one job with its hooks, or backs up the typed paths, and sends notifications about the result.
-fn run_one(args: &Args, context: &Context, job: Option<Job<'_>>) -> CommandResult {
-    let typed = job.map(task::typed);
-    let reserve = |job| match context.state_dir().and_then(|state| Ok(Reserved::new(job, &state)?)) {
-        Err(failure) if failure.kind() != ErrorKind::Busy => Err(hooks::failed(job, failure)),
-        reserved => reserved,
-    };
-    let reserved = typed.as_ref().map(reserve).transpose()?;
-    let mut activity = activity(context, job);
-    let is_elsewhere = activity.as_ref().is_some_and(|activity| activity.recorded_as.is_some());
-    let _running = job.filter(|_| !is_elsewhere).and_then(|(name, _)| {
-        let records = Records::open(&context.state_dir().ok()?);
-        records.begin("backup", name, choosing::host(context), context.clock.now())
-    });
-    if let Some(activity) = &activity {
-        notifying::begun(context, activity);
+impl Args {
+    fn request(&self) -> Request {
+        request!(self => Request {
+            sources, files_from, all, tag, host, time, excludes,
+            reading: request!(self.reading => Reading {
+                force, ignore_ctime, ignore_inode, with_atime, compression, read_concurrency
+            }),
+            stream: request!(self.stream => Stream { stdin, stdin_name, command, allow_empty, program }),
+            system: self.system.system,
+            with_luks_headers: self.system.with_luks_headers
+        })
     }
-    let caller = CommandLine::new(args, context, job)?;
-    let done = match &reserved {
-        Some(job) => job.run(&caller),
-        None => {
-            // Force an exit after an interrupt: reading a dead mount may hang, and there is nothing to undo.
-            let interrupted = ErrorKind::Interrupted.exit_status();
-            let _deadline = Deadline::start(context.interrupt_flag(), UPLOAD_GRACE, interrupted);
-            back_up(&caller)
-        }
-    };
-    let result = done.map(|done| done.shortfall().map_or(Outcome::Done, Outcome::Told));
-    if let Some(activity) = &mut activity {
-        (activity.figures, activity.found) = caller.findings.take();
-        raise_suspicion(context, activity);
-        // The job's recipients hear of a failure wherever it was meant to go.
-        activity.job =
-            activity.job.take().or(job.filter(|_| result.is_err()).map(|(name, _)| name.to_owned()));
-        notifying::ended(context, activity, &result);
-    }
-    if let Some(job) = job.filter(|_| !is_elsewhere && !context.interrupt_flag().is_set()) {
-        stating::after_backup(context, job, args.host.as_ref(), caller.reached.take(), result.is_err());
-    }
-    result
-}
-
-/// Raises an alarm on unusually many changes or deletions, as caused by ransomware or an unmounted disk.
-fn raise_suspicion(context: &Context, activity: &Activity) {
-    let Some(text) = &activity.figures.suspicion else { return };
-    context.output.warning(&format!("{}: {text}", activity.name));
-    let alarm = Activity {
-        kind: "mass-change",
-        says: Some("is far greater than usual".into()),
-        severity: Some(Severity::Error),
-        ..activity.clone()
-    };
-    let text =
-        format!("{text}\nThe snapshot is marked; the last one before the mark may be the last good one.");
-    let command = format!("lifeboat snapshots --job {}", escape::shell(&activity.name));
-    notifying::tell(context, &alarm, EventOutcome::Notice, &advice(&text, &command));
-}
-
-/// The activity for notifications: named after the job, or else after the repository.
-fn activity(context: &Context, job: Option<Job<'_>>) -> Option<Activity> {
-    let choice = context.repository(job.map(|(_, job)| job)).ok();
-    let activity = choice.as_ref().map(|choice| Activity::of_repository("backup", choice));
-    let Some((name, job)) = job else { return activity };
-    let activity = activity.unwrap_or_else(|| Activity::begin("backup", name));
-    let settings = context.settings().ok()?;
-    let own = settings.repository_of(job);
-    let Some(other) = choice.filter(|choice| !fleet::is_at(settings, own, choice)) else {
-        return Some(Activity { name: name.to_owned(), job: Some(name.to_owned()), ..activity });
-    };
-    // Under a name of its own, it neither makes the job look recent, nor ends its alarm, nor feeds its heartbeat.
-    let (other, own) = (other.title(), own.unwrap_or_default());
-    let by = if context.global.repo.is_some() { "--repo" } else { "LIFEBOAT_REPO" };
-    context
-        .output
-        .warning(&format!("{by} sends {name} to {other}; that does not count as its backup in {own}"));
-    let apart = Some(format!("{name} to {other}"));
-    Some(Activity { name: name.to_owned(), matter: apart.clone(), recorded_as: apart, ..activity })
-}
-
-fn preview(args: &Args, context: &Context, job: Option<Job<'_>>) -> CommandResult {
-    let caller = CommandLine::new(args, context, job)?;
-    let work = complete(&caller)?;
-    dry_run(context, job, &work.options, resolve(&work, &caller)?)
 }

@@ -6,9 +6,9 @@
 use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
-use crate::cli::commands::backup::excludes::ExcludeArgs;
 use crate::filter::read_exclude_file;
 use crate::settings::environment;
+use crate::settings::excludes::ExcludeArgs;
 use crate::text::escape;
 
 /// restic's options `given` as Lifeboat's. The lines of exclude files become patterns.

@@ -14,9 +14,9 @@ use crate::app::exit::Failure;
 use crate::backup::options::{BackupOptions, Source};
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Clock as _;
-use crate::cli::commands::backup::Args;
 use crate::filter::Filter;
 use crate::filter::{FilterOptions, read_exclude_file};
+use crate::job::request::Request;
 use crate::job::spec;
 use crate::repo::tree::live_servers::Family;
 use crate::schema::mistake::nearest;
@@ -38,11 +38,11 @@ const DEADLINE: Duration = Duration::from_secs(60);
 const LVM_SIZE: &str = "10%ORIGIN";
 
 /// The jobs to run; a single `None` stands for paths or a stream given on the command line.
-pub fn chosen<'a>(args: &Args, context: &'a Context) -> Result<Vec<Option<Job<'a>>>, Failure> {
-    if !args.stream.program.is_empty() && args.stream.command.is_none() {
+pub fn chosen<'a>(request: &Request, context: &'a Context) -> Result<Vec<Option<Job<'a>>>, Failure> {
+    if !request.stream.program.is_empty() && request.stream.command.is_none() {
         return Err(Failure::usage("a program after -- needs --command NAME, the name of its output"));
     }
-    if args.all {
+    if request.all {
         let jobs = &context.settings()?.job;
         return if jobs.is_empty() {
             Err(Failure::usage("the configuration has no jobs")
@@ -53,7 +53,7 @@ pub fn chosen<'a>(args: &Args, context: &'a Context) -> Result<Vec<Option<Job<'a
     }
     let mut jobs = Vec::new();
     let mut path = None;
-    for source in &args.sources {
+    for source in &request.sources {
         match named_job(source, context)? {
             Some(job) => jobs.push(Some(job)),
             None => path = path.or(Some(source)),
@@ -67,27 +67,20 @@ pub fn chosen<'a>(args: &Args, context: &'a Context) -> Result<Vec<Option<Job<'a
             )))
         }
         (None, _) => Ok(vec![None]),
-        _ if jobs.len() > 1 && !args.files_from.is_empty() => {
+        _ if jobs.len() > 1 && !request.files_from.is_empty() => {
             Err(Failure::usage("--files-from adds paths to one job, not to several"))
         }
         _ => Ok(jobs),
     }
 }
 
-pub fn typed((name, job): Job<'_>) -> spec::Job {
-    let hooks = &job.hooks;
-    let (before, after, on_failure) = (hooks.before.clone(), hooks.after.clone(), hooks.on_failure.clone());
-    spec::Job {
-        name: name.to_owned(),
-        hooks: spec::Hooks { before, after, on_failure, time_limit: hooks.timeout },
-    }
-}
-
 /// What `job` backs up; without one, the paths or the stream of the command line.
-pub fn work(args: &Args, context: &Context, job: Option<Job<'_>>) -> Result<spec::Work, Failure> {
-    let listed = listed(args, context, job.map(|(_, job)| job))?;
+pub fn work(request: &Request, context: &Context, job: Option<Job<'_>>) -> Result<spec::Work, Failure> {
+    let listed = listed(request, context, job.map(|(_, job)| job))?;
     let source = match job {
-        None => typed_source(args, args.sources.iter().map(PathBuf::from).chain(listed.clone()).collect()),
+        None => {
+            typed_source(request, request.sources.iter().map(PathBuf::from).chain(listed.clone()).collect())
+        }
         Some((_, job)) => match &job.stream {
             Some(_) if !listed.is_empty() => {
                 return Err(Failure::usage("a job that backs up a stream takes no list of files"));
@@ -106,7 +99,7 @@ pub fn work(args: &Args, context: &Context, job: Option<Job<'_>>) -> Result<spec
     };
     let settings = job.map(|(_, job)| job);
     let all = context.settings()?.job.values().flat_map(|job| &job.database);
-    let options = options(args, context, job, source)?;
+    let options = options(request, context, job, source)?;
     if let Some(path) = first_excluded(&listed, &options.filter) {
         context.output.warning(&format!("excludes do not apply to the paths in a list, so {} and any others like it are backed up; filter the \
              list instead", escape::path(path)));
@@ -116,7 +109,7 @@ pub fn work(args: &Args, context: &Context, job: Option<Job<'_>>) -> Result<spec
         project: settings.and_then(project),
         project_record: None,
         dumps: Vec::new(),
-        system: system(args, settings)?,
+        system: system(request, settings)?,
         boot: settings.map(JobSettings::boot_wishes).unwrap_or_default(),
         freeze: job.and_then(|(name, job)| Some(freeze_spec(name, job.freeze.as_ref()?))),
         volumes: settings.and_then(|job| job.snapshot.as_ref()).map(method),
@@ -136,9 +129,9 @@ fn project(job: &JobSettings) -> Option<spec::ProjectSpec> {
 }
 
 /// The paths in the lists of the job and of `--files-from`.
-fn listed(args: &Args, context: &Context, job: Option<&JobSettings>) -> Result<Vec<PathBuf>, Failure> {
+fn listed(request: &Request, context: &Context, job: Option<&JobSettings>) -> Result<Vec<PathBuf>, Failure> {
     let mut paths = Vec::new();
-    for file in job.into_iter().flat_map(|job| &job.files_from).chain(&args.files_from) {
+    for file in job.into_iter().flat_map(|job| &job.files_from).chain(&request.files_from) {
         let name = format!("the list {}", escape::path(file));
         let list = read_list(file, context).map_err(|error| {
             let kind =
@@ -213,8 +206,8 @@ fn named_job<'a>(source: &OsStr, context: &'a Context) -> Result<Option<Job<'a>>
         .hint(format!("{meant}the jobs are: {names}; write ./{word} for a file or directory")))
 }
 
-fn typed_source(args: &Args, paths: Vec<PathBuf>) -> Source {
-    let stream = &args.stream;
+fn typed_source(request: &Request, paths: Vec<PathBuf>) -> Source {
+    let stream = &request.stream;
     if stream.stdin {
         return Source::Stdin { name: stream.stdin_name.to_string_lossy().into_owned() };
     }
@@ -224,13 +217,13 @@ fn typed_source(args: &Args, paths: Vec<PathBuf>) -> Source {
             program: stream.program.first().cloned().unwrap_or_default(),
             arguments: stream.program.iter().skip(1).cloned().collect(),
         },
-        None if paths.is_empty() && args.system.system => Source::Attachments,
+        None if paths.is_empty() && request.system => Source::Attachments,
         None => Source::Paths(paths),
     }
 }
 
 fn options(
-    args: &Args,
+    request: &Request,
     context: &Context,
     job: Option<Job<'_>>,
     source: Source,
@@ -238,12 +231,12 @@ fn options(
     let defaults = &context.settings()?.defaults;
     let settings = job.map(|(_, job)| job);
     let flag = |typed: bool, configured: Option<bool>| typed || configured.unwrap_or(false);
-    let host = match args.host.as_ref().or(settings.and_then(|job| job.host.as_ref())) {
+    let host = match request.host.as_ref().or(settings.and_then(|job| job.host.as_ref())) {
         Some(host) => host.clone(),
         None => own_host(context)?,
     };
-    let reading = &args.reading;
-    let mut tags = args.tag.clone();
+    let reading = &request.reading;
+    let mut tags = request.tag.clone();
     tags.extend(settings.into_iter().flat_map(|job| job.tags.iter().cloned()));
     let concurrency = reading
         .read_concurrency
@@ -253,12 +246,12 @@ fn options(
     let level = reading.compression.or(settings.and_then(|job| job.compression)).or(defaults.compression);
     Ok(BackupOptions {
         source,
-        filter: filter(args, context, settings)?,
+        filter: filter(request, context, settings)?,
         host,
         user: context.environment.get("USER").map(|user| user.to_string_lossy().into_owned()),
         job: job.map(|(name, _)| name.to_owned()),
         tags,
-        time: args.time,
+        time: request.time,
         force: reading.force,
         leniency: Leniency {
             ignore_ctime: flag(reading.ignore_ctime, settings.and_then(|job| job.ignore_ctime)),
@@ -266,15 +259,19 @@ fn options(
         },
         with_atime: flag(reading.with_atime, settings.and_then(|job| job.with_atime)),
         level: level.unwrap_or(0),
-        allow_empty: args.stream.allow_empty
+        allow_empty: request.stream.allow_empty
             || settings.and_then(|job| job.stream.as_ref()).is_some_and(|stream| stream.allow_empty),
         threads: concurrency.unwrap_or(0),
         tool: format!("lifeboat {}", env!("CARGO_PKG_VERSION")),
     })
 }
 
-fn filter(args: &Args, context: &Context, settings: Option<&JobSettings>) -> Result<FilterOptions, Failure> {
-    let excludes = &args.excludes;
+fn filter(
+    request: &Request,
+    context: &Context,
+    settings: Option<&JobSettings>,
+) -> Result<FilterOptions, Failure> {
+    let excludes = &request.excludes;
     let default = JobSettings::default();
     let job = settings.unwrap_or(&default);
     let text = |name: &OsString| {
@@ -307,11 +304,11 @@ fn filter(args: &Args, context: &Context, settings: Option<&JobSettings>) -> Res
 }
 
 /// How the system's state is captured, if that is asked for.
-fn system(args: &Args, job: Option<&JobSettings>) -> Result<Option<Options>, Failure> {
+fn system(request: &Request, job: Option<&JobSettings>) -> Result<Option<Options>, Failure> {
     let flag = |typed: bool, configured: Option<bool>| typed || configured.unwrap_or(false);
-    let keeps_luks_headers = flag(args.system.with_luks_headers, job.and_then(|job| job.luks_headers));
-    if !flag(args.system.system, job.and_then(|job| job.system)) {
-        return if args.system.with_luks_headers {
+    let keeps_luks_headers = flag(request.with_luks_headers, job.and_then(|job| job.luks_headers));
+    if !flag(request.system, job.and_then(|job| job.system)) {
+        return if request.with_luks_headers {
             Err(Failure::usage("--with-luks-headers needs --system"))
         } else {
             Ok(None)
