@@ -1,6 +1,7 @@
 //! Lifeboat: disaster recovery as a library. The binary is a thin wrapper around it.
 
 pub mod app;
+pub mod bootstrap;
 pub mod cli;
 pub mod database;
 pub mod drill;

@@ -1,6 +1,14 @@
-//! The recovery kit: the contents of its archive. `note` has what this machine remembers of its kits.
+//! Floor 13: the recovery kit. This file has its archive's format, and `note` what this machine remembers of its kits.
 
+pub mod access;
+pub mod create;
+pub mod gaps;
+pub mod key;
 mod note;
+pub mod open;
+pub mod page;
+pub mod programs;
+pub mod test;
 pub mod ways;
 
 use std::fs::File;

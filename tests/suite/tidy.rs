@@ -28,7 +28,7 @@ const FLOORS: &[&[&str]] = &[
     &["health", "rescue"],
     &["drill", "portal", "settings"],
     &["app"],
-    &["notifying"],
+    &["bootstrap", "notifying"],
     &["kit"],
     &["oversight"],
     &["job"],

@@ -1,22 +1,18 @@
 //! `lifeboat kit`: an archive and a printed page for recovering data on an empty machine.
 
-mod create;
-mod gaps;
-mod key;
-mod open;
-mod page;
-mod programs;
-mod test;
-mod ways;
-
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::app::context::Context;
-use crate::app::exit::CommandResult;
-use crate::app::new_keys::NewPassphraseArgs;
-use crate::crypto::shares::SHARES_MAX;
-use crate::kit::Sharing;
+use crate::app::exit::{CommandResult, Outcome};
+use crate::base::error_kind::ErrorKind;
+use crate::cli::commands::bootstrap;
+use crate::kit::create::{self, Created};
+use crate::kit::gaps::Limit;
+use crate::kit::key::KeyArgs;
+use crate::kit::open;
+use crate::kit::test::{ReadFile, test};
 use crate::settings::values::parse_host;
+use crate::text::{escape, format};
 
 /// Commands for recovery kits.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -87,22 +83,6 @@ pub struct CreateArgs {
     pub key: KeyArgs,
 }
 
-/// The key of a new kit.
-#[derive(Clone, Debug, Default, clap::Args)]
-#[command(next_help_heading = "The kit's key")]
-pub struct KeyArgs {
-    /// Print N shares of a new key, any M of which open the repository; each on its own sheet
-    #[arg(long, value_name = "M/N", value_parser = parse_sharing, conflicts_with = "key_inside")]
-    pub shares: Option<Sharing>,
-
-    /// Put a new key into the archive: whoever has the archive can read every backup
-    #[arg(long)]
-    pub key_inside: bool,
-
-    #[command(flatten)]
-    pub passphrase: NewPassphraseArgs,
-}
-
 #[derive(Clone, Debug, clap::Args)]
 pub struct OpenArgs {
     /// The unpacked kit (default: the program's directory, or ./lifeboat-kit)
@@ -138,20 +118,66 @@ pub struct SharesArgs {
     pub file: Option<PathBuf>,
 }
 
-fn parse_sharing(text: &str) -> Result<Sharing, String> {
-    let wrong =
-        || format!("expected M/N, such as 2/3: N shares (2 to {SHARES_MAX}), any M of which are enough");
-    let (needed, total) = text.split_once('/').ok_or_else(wrong)?;
-    let (needed, total) = (needed.parse().map_err(|_| wrong())?, total.parse().map_err(|_| wrong())?);
-    ((2..=total).contains(&needed) && total <= SHARES_MAX)
-        .then_some(Sharing { needed, total })
-        .ok_or_else(wrong)
-}
-
 pub fn run(command: &Command, context: &Context) -> CommandResult {
     match command {
-        Command::Create(args) => create::run(args, context),
-        Command::Open(args) => open::run(args, context),
-        Command::Test(args) => test::run(args, context),
+        Command::Create(args) => run_create(args, context),
+        Command::Open(args) => {
+            let request =
+                request!(args => open::Request { dir, host, force, shares_file: args.key.file.clone() });
+            open::open(&request, context, bootstrap::show)
+        }
+        Command::Test(args) => run_test(args, context),
     }
+}
+
+fn run_create(args: &CreateArgs, context: &Context) -> CommandResult {
+    let request = request!(args => create::Request { output, print, program, key });
+    let Created { archive: path, page, risk, left_out, manifest } = create::create(&request, context)?;
+    if context.output.json {
+        let schema = "lifeboat.kit-create/1";
+        let document = object! { schema, archive: &path, page, risk, left_out: &left_out, kit: &manifest };
+        context.output.document(&document)?;
+    } else {
+        print_result(&path, page.as_deref(), &risk, &left_out, context)?;
+        context.output.note(&format!("The kit has the program for {}.", manifest.processors.join(" and ")));
+    }
+    Ok(if left_out.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
+}
+
+fn print_result(
+    archive: &Path,
+    page: Option<&Path>,
+    risk: &str,
+    left_out: &[String],
+    context: &Context,
+) -> CommandResult {
+    let mut text = format!("wrote {}\n", escape::path(archive));
+    if let Some(page) = page {
+        text.push_str(&format!("wrote {}: print it, then delete the file\n", escape::path(page)));
+    }
+    text.push_str(&format!("{risk}\n"));
+    left_out.iter().for_each(|why| context.output.warning(&format!("not in the kit: {why}")));
+    if !context.output.quiet {
+        text.push_str("Keep them where the disaster cannot take them. Next: lifeboat kit test\n");
+    }
+    context.output.text(&text)
+}
+
+fn run_test(args: &TestArgs, context: &Context) -> CommandResult {
+    let document = test(args.archive.clone(), args.key.file.as_deref(), context)?;
+    if context.output.json {
+        context.output.document(&document)?;
+    } else {
+        let line = |read: &ReadFile| {
+            format!("{}: read {}, {}\n", read.job, escape::text(&read.file), format::size(read.bytes))
+        };
+        context.output.text(&document.read.iter().map(line).collect::<String>())?;
+        document.problems.iter().for_each(|problem| context.output.warn(&escape::text(problem)));
+        if document.problems.is_empty() {
+            context.output.note("The kit is enough: it opened the repository with nothing else.");
+        }
+        let limit = |limit: &Limit| format!("With the kit alone, you cannot {}\n", escape::text(&limit.text));
+        context.output.text(&document.cannot.iter().map(limit).collect::<String>())?;
+    }
+    Ok(if document.problems.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
 }

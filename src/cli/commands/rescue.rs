@@ -20,7 +20,7 @@ use crate::app::operator::operator;
 use crate::app::published::mark_recovered;
 use crate::base::moment;
 use crate::base::role::Role;
-use crate::cli::commands::bootstrap;
+use crate::bootstrap;
 use crate::cli::commands::drill::finish;
 use crate::cli::commands::rescue::ask::Asked;
 use crate::cli::values::parse_secret;

@@ -15,7 +15,7 @@ use crate::app::secrets::PassphraseSource;
 use crate::base::role::Role;
 use crate::base::saved;
 use crate::base::secret::SecretText;
-use crate::cli::commands::bootstrap::destination;
+use crate::bootstrap::destination;
 use crate::cli::commands::setup::answers::quoted;
 use crate::cli::commands::setup::work::{OwnKey, Step, Work};
 use crate::crypto::x25519::Identity;

@@ -11,7 +11,7 @@ use crate::app::secrets::OtherKeys;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
-use crate::cli::commands::bootstrap::destination;
+use crate::bootstrap::destination;
 use crate::cli::commands::schedule;
 use crate::cli::commands::schedule::trial::{self, Trial};
 use crate::cli::commands::setup::answers::{Answers, MARK, NEVER, replacement_hook};

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use crate::app::context::{Context, RepositoryChoice};
 use crate::app::exit::Failure;
+use crate::app::new_keys::NewPassphraseArgs;
 use crate::app::opening::{prompts, read_passphrase};
 use crate::app::secrets::{PassphraseSource, ask_new};
 use crate::base::error_kind::ErrorKind;
@@ -11,9 +12,8 @@ use crate::base::role::Role;
 use crate::base::saved;
 use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
-use crate::cli::commands::kit::{KeyArgs, SharesArgs};
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
-use crate::crypto::shares::{ShareError, TypedShare, combine, generate_shares};
+use crate::crypto::shares::{SHARES_MAX, ShareError, TypedShare, combine, generate_shares};
 use crate::kit::{Archive, FILE_MAX_BYTES, PASSPHRASE, Sharing};
 use crate::repo::keys::certificate::ANY_HOST;
 use crate::repo::keys::slots::{NewSlot, create_slot, list_slots, remove_slot};
@@ -134,10 +134,10 @@ pub fn of_repository(choice: &mut RepositoryChoice) -> Result<Option<SecretText>
 pub fn of_kit(
     dir: &Path,
     sharing: Option<Sharing>,
-    args: &SharesArgs,
+    shares_file: Option<&Path>,
     context: &Context,
 ) -> Result<SecretText, Failure> {
-    if let Some(file) = &args.file {
+    if let Some(file) = shares_file {
         let text = SecretText::new(read_text(file, FILE_MAX_BYTES)?);
         return combine(&shares_in(text.expose())?).map_err(refused);
     }
@@ -199,6 +199,32 @@ fn ask_shares(needed: u8, mut shares: Vec<TypedShare>, context: &Context) -> Res
         }
     }
     combine(&shares).map_err(refused)
+}
+
+/// The key of a new kit.
+#[derive(Clone, Debug, Default, clap::Args)]
+#[command(next_help_heading = "The kit's key")]
+pub struct KeyArgs {
+    /// Print N shares of a new key, any M of which open the repository; each on its own sheet
+    #[arg(long, value_name = "M/N", value_parser = parse_sharing, conflicts_with = "key_inside")]
+    pub shares: Option<Sharing>,
+
+    /// Put a new key into the archive: whoever has the archive can read every backup
+    #[arg(long)]
+    pub key_inside: bool,
+
+    #[command(flatten)]
+    pub passphrase: NewPassphraseArgs,
+}
+
+fn parse_sharing(text: &str) -> Result<Sharing, String> {
+    let wrong =
+        || format!("expected M/N, such as 2/3: N shares (2 to {SHARES_MAX}), any M of which are enough");
+    let (needed, total) = text.split_once('/').ok_or_else(wrong)?;
+    let (needed, total) = (needed.parse().map_err(|_| wrong())?, total.parse().map_err(|_| wrong())?);
+    ((2..=total).contains(&needed) && total <= SHARES_MAX)
+        .then_some(Sharing { needed, total })
+        .ok_or_else(wrong)
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! `lifeboat kit create`: writes the archive, and the page to print.
+//! Writes a kit's archive, and the page to print.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -8,21 +8,20 @@ use tar::Header;
 
 use crate::app::choosing::own_host;
 use crate::app::context::{Context, RepositoryChoice};
-use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::exit::Failure;
 use crate::app::opening::{self, prompts};
 use crate::app::published::{RUNBOOKS, SiteFiles};
-use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
-use crate::cli::commands::kit::key::{KitKey, of_repository};
-use crate::cli::commands::kit::programs::{self, Programs};
-use crate::cli::commands::kit::{CreateArgs, page, ways};
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use crate::drill::tool_less::RESTORE_SCRIPT;
+use crate::kit::key::{KeyArgs, KitKey, of_repository};
+use crate::kit::programs::{self, Programs};
 use crate::kit::ways::SSH_KEYS;
 use crate::kit::{
-    Archive, CREDENTIALS, FOLDER, MANIFEST, Manifest, Note, PASSPHRASE, PROGRAM, SCHEMA, SITE, not_covered,
+    Archive, CREDENTIALS, FOLDER, MANIFEST, Manifest, Note, PASSPHRASE, PROGRAM, SCHEMA, SITE, access,
+    not_covered, page,
 };
 use crate::repo::keys::slots::list_slots;
 use crate::repo::open::Repository;
@@ -38,10 +37,28 @@ use crate::text::escape;
 /// This program, even if its file was replaced since it started.
 const OWN_PROGRAM: &str = "/proc/self/exe";
 
-pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
+/// The options of `lifeboat kit create`, whose help explains them.
+#[derive(Clone, Debug)]
+pub struct Request {
+    pub output: Option<PathBuf>,
+    pub print: bool,
+    pub program: Vec<PathBuf>,
+    pub key: KeyArgs,
+}
+
+pub struct Created {
+    pub archive: PathBuf,
+    pub page: Option<PathBuf>,
+    /// What somebody who finds the kit can do with it.
+    pub risk: String,
+    pub left_out: Vec<String>,
+    pub manifest: Manifest,
+}
+
+pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> {
     let host = own_host(context)?;
     let mut choice = context.repository(None)?;
-    let path = args.output.clone().map_or_else(|| usual_name(&host, &choice, context), Ok)?;
+    let path = request.output.clone().map_or_else(|| usual_name(&host, &choice, context), Ok)?;
     let path = std::path::absolute(&path).map_err(|error| SysError::at("find", &path, error))?;
     let mut before = Archive::read(&path)?;
     // A new passphrase gives the kit's key another slot.
@@ -50,17 +67,17 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
     {
         before.manifest.slot = note.slot;
     }
-    expect_free_page(args, &path.with_extension("html"))?;
-    let programs = programs::gather(&args.program, before.as_ref().map(|_| path.as_path()))?;
+    expect_free_page(request, &path.with_extension("html"))?;
+    let programs = programs::gather(&request.program, before.as_ref().map(|_| path.as_path()))?;
     let typed = of_repository(&mut choice)?;
     let repository = opening::chosen(context, &choice, context.local_paths()?, Role::Restorer)?;
     repository.keyring().need(Role::Restorer, "making a kit")?;
     expect_own(&path, before.as_ref(), &repository.config().fingerprint().to_string())?;
     let mut left_out = Vec::new();
     let site = site(&repository, &choice, context, &mut left_out)?;
-    let key = KitKey::make(&args.key, before.as_ref(), typed, &repository)?;
-    expect_no_shares(args, &key, &path.with_extension("html"))?;
-    let (ways, ssh_keys) = ways::gather(&choice, key.passphrase.as_ref(), before.as_ref(), &mut left_out);
+    let key = KitKey::make(&request.key, before.as_ref(), typed, &repository)?;
+    expect_no_shares(request, &key, &path.with_extension("html"))?;
+    let (ways, ssh_keys) = access::gather(&choice, key.passphrase.as_ref(), before.as_ref(), &mut left_out);
     let manifest = Manifest {
         schema: SCHEMA.into(),
         made: context.clock.now(),
@@ -85,7 +102,7 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
         contents.write(&path, &page::without_shares(&manifest, &name, &key, context).html())?;
         // Regenerate an existing page, which is now stale, unless it holds the only copy of the shares.
         let is_old = manifest.sharing.is_none() && page::is_at(&path.with_extension("html"));
-        Ok((args.print || !key.shares.is_empty() || is_old).then_some(sheets))
+        Ok((request.print || !key.shares.is_empty() || is_old).then_some(sheets))
     });
     let sheets = written.map_err(|failure| key.take_back(&repository, failure))?;
     let page = match sheets {
@@ -110,16 +127,7 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
     };
     note.save(context)?;
     warn(&manifest, key.is_new, &repository, context)?;
-    let risk = page::risk(&key);
-    if context.output.json {
-        let schema = "lifeboat.kit-create/1";
-        let document = object! { schema, archive: &path, page, risk, left_out: &left_out, kit: &manifest };
-        context.output.document(&document)?;
-    } else {
-        print_result(&path, page.as_deref(), &risk, &left_out, context)?;
-        context.output.note(&format!("The kit has the program for {}.", manifest.processors.join(" and ")));
-    }
-    Ok(if left_out.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
+    Ok(Created { archive: path, page, risk: page::risk(&key), left_out, manifest })
 }
 
 /// The archive's default name. Among several repositories, only the default one goes without its name.
@@ -148,8 +156,8 @@ fn expect_own(path: &Path, before: Option<&Archive>, fingerprint: &str) -> Resul
 }
 
 /// Refuses to overwrite a file that is not a kit's printable page.
-fn expect_free_page(args: &CreateArgs, path: &Path) -> Result<(), Failure> {
-    if (args.print || args.key.shares.is_some()) && path.exists() && !page::is_at(path) {
+fn expect_free_page(request: &Request, path: &Path) -> Result<(), Failure> {
+    if (request.print || request.key.shares.is_some()) && path.exists() && !page::is_at(path) {
         return Err(Failure::usage(format!("{} exists, and is not the page of a kit", escape::path(path)))
             .hint("move it away, or give the kit another name; nothing was changed"));
     }
@@ -157,8 +165,8 @@ fn expect_free_page(args: &CreateArgs, path: &Path) -> Result<(), Failure> {
 }
 
 /// Refuses to overwrite the page of a kit that keeps its shares, because they cannot be printed again.
-fn expect_no_shares(args: &CreateArgs, key: &KitKey, page: &Path) -> Result<(), Failure> {
-    if args.print && key.sharing.is_some() && key.shares.is_empty() && page.exists() {
+fn expect_no_shares(request: &Request, key: &KitKey, page: &Path) -> Result<(), Failure> {
+    if request.print && key.sharing.is_some() && key.shares.is_empty() && page.exists() {
         return Err(Failure::usage(format!("{} may hold the only copy of the shares", escape::path(page)))
             .hint("print the page and delete the file, or leave out --print; the kit was not changed"));
     }
@@ -185,25 +193,6 @@ fn warn(
         }
     }
     Ok(())
-}
-
-fn print_result(
-    archive: &Path,
-    page: Option<&Path>,
-    risk: &str,
-    left_out: &[String],
-    context: &Context,
-) -> CommandResult {
-    let mut text = format!("wrote {}\n", escape::path(archive));
-    if let Some(page) = page {
-        text.push_str(&format!("wrote {}: print it, then delete the file\n", escape::path(page)));
-    }
-    text.push_str(&format!("{risk}\n"));
-    left_out.iter().for_each(|why| context.output.warning(&format!("not in the kit: {why}")));
-    if !context.output.quiet {
-        text.push_str("Keep them where the disaster cannot take them. Next: lifeboat kit test\n");
-    }
-    context.output.text(&text)
 }
 
 /// Publishes and returns the configuration and its related files; `None` without a configuration file.

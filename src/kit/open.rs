@@ -1,4 +1,4 @@
-//! `lifeboat kit open`: the first command on an empty machine.
+//! Opens a kit: the first step on an empty machine.
 //!
 //! It converts a passphrase or shares to key files for the next commands, such as `bootstrap`.
 
@@ -8,34 +8,48 @@ use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure};
 use crate::base::error_kind::ErrorKind;
 use crate::base::secret::SecretText;
-use crate::cli::commands::bootstrap;
-use crate::cli::commands::kit::{OpenArgs, key, ways};
+use crate::bootstrap;
+use crate::bootstrap::BroughtBack;
 use crate::crypto::identities::IdentitySet;
-use crate::kit::{CREDENTIALS, FILE_MAX_BYTES, FOLDER, MANIFEST, Manifest, PASSPHRASE, SITE};
+use crate::kit::{CREDENTIALS, FILE_MAX_BYTES, FOLDER, MANIFEST, Manifest, PASSPHRASE, SITE, access, key};
 use crate::settings::environment;
 use crate::settings::global::GlobalArgs;
 use crate::sys::file::{atomic_write, create_private, create_private_dir, read_bounded, remove_if_present};
 use crate::text::escape;
 
-pub fn run(args: &OpenArgs, context: &Context) -> CommandResult {
-    let dir = args.dir.clone().unwrap_or_else(own_dir);
+/// The options of `lifeboat kit open`, whose help explains them.
+#[derive(Clone, Debug)]
+pub struct Request {
+    pub dir: Option<PathBuf>,
+    pub shares_file: Option<PathBuf>,
+    pub host: Option<String>,
+    pub force: bool,
+}
+
+/// Opens the kit, and lets `show` report the configuration that has come back.
+pub fn open(
+    request: &Request,
+    context: &Context,
+    show: fn(&BroughtBack, &Context) -> CommandResult,
+) -> CommandResult {
+    let dir = request.dir.clone().unwrap_or_else(own_dir);
     let manifest = manifest(&dir, context)?;
     let kept = dir.join(PASSPHRASE);
     let before = kept.exists().then(|| read_bounded(&kept, FILE_MAX_BYTES)).transpose()?;
-    let passphrase = key::of_kit(&dir, manifest.sharing, &args.key, context)?;
+    let passphrase = key::of_kit(&dir, manifest.sharing, request.shares_file.as_deref(), context)?;
     create_private_dir(&dir)?;
     atomic_write(&kept, passphrase.expose().as_bytes())?;
     let has_site = dir.join(SITE).exists();
     let opened = unseal(&dir, &passphrase, context).and_then(|()| {
-        ways::install(&dir, &manifest, &passphrase, context)?;
+        access::install(&dir, &manifest, &passphrase, context)?;
         at_one_of(&manifest, &dir, context, |url, context| {
-            let args = bootstrap::Args {
+            let request = bootstrap::Request {
                 url: Some(url.to_owned()),
-                host: args.host.clone().or_else(|| has_site.then(|| manifest.host.clone())),
+                host: request.host.clone().or_else(|| has_site.then(|| manifest.host.clone())),
                 fingerprint: Some(manifest.fingerprint.clone()).filter(|text| !text.is_empty()),
-                force: args.force,
+                force: request.force,
             };
-            bootstrap::bring_back(&args, Some(&kept), context)
+            show(&bootstrap::bring_back(&request, Some(&kept), context)?, context)
         })
     });
     match &opened {

@@ -1,4 +1,4 @@
-//! `lifeboat kit test`: proves that a kit is sufficient.
+//! Proves that a kit is sufficient.
 //!
 //! The program in the archive does the work, in an environment with nothing but the unpacked files. It opens
 //! the kit as a person would, and is then called again with the unpacked directory, to read a file of each
@@ -16,7 +16,7 @@ use serde_json::Value;
 use crate::app::browsing::Opened;
 use crate::app::choosing::{own_host, path_of};
 use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::exit::Failure;
 use crate::app::published::CONFIGURATION;
 use crate::app::scratch::Scratch;
 use crate::base::error_kind::ErrorKind;
@@ -24,10 +24,9 @@ use crate::base::role::Role;
 use crate::browse::error::BrowseError;
 use crate::browse::row::Row;
 use crate::browse::{cat, ls};
-use crate::cli::commands::kit::gaps::{self, Limit, Series};
-use crate::cli::commands::kit::open::{at_one_of, manifest};
-use crate::cli::commands::kit::{TestArgs, key};
-use crate::kit::{Archive, FOLDER, Manifest, Note, PASSPHRASE, PROGRAM, SITE, not_covered};
+use crate::kit::gaps::{self, Limit, Series};
+use crate::kit::open::{at_one_of, manifest};
+use crate::kit::{Archive, FOLDER, Manifest, Note, PASSPHRASE, PROGRAM, SITE, key, not_covered};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::series;
 use crate::repo::tree::EntryKind;
@@ -36,67 +35,57 @@ use crate::sys::child::Ending;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::error::SysError;
 use crate::sys::file::atomic_write;
-use crate::text::{escape, format};
+use crate::text::escape;
 
 /// Maximum output captured from the program under test.
 const OUTPUT_MAX_BYTES: usize = 16 << 20;
 
 /// The document with the schema `lifeboat.kit-test/1`.
 #[derive(Default, Serialize, Deserialize)]
-struct Document {
-    schema: String,
-    read: Vec<ReadFile>,
-    problems: Vec<String>,
+pub struct Document {
+    pub schema: String,
+    pub read: Vec<ReadFile>,
+    pub problems: Vec<String>,
     #[serde(default)]
-    cannot: Vec<Limit>,
+    pub cannot: Vec<Limit>,
     /// The slot that opened the repository, and what it has; the programs of earlier releases tell neither.
-    slot: Option<String>,
-    series: Option<Vec<Series>>,
+    pub slot: Option<String>,
+    pub series: Option<Vec<Series>>,
 }
 
 #[derive(Serialize, Deserialize)]
-struct ReadFile {
+pub struct ReadFile {
     /// The host and job, in human-readable form.
-    job: String,
-    file: String,
-    bytes: u64,
+    pub job: String,
+    pub file: String,
+    pub bytes: u64,
 }
 
-pub fn run(args: &TestArgs, context: &Context) -> CommandResult {
-    let archive = args.archive.clone().or_else(|| Some(Note::read(context)?.archive)).ok_or_else(|| {
+/// Tests `archive`, or else the last kit of this machine.
+pub fn test(
+    archive: Option<PathBuf>,
+    shares_file: Option<&Path>,
+    context: &Context,
+) -> Result<Document, Failure> {
+    let archive = archive.or_else(|| Some(Note::read(context)?.archive)).ok_or_else(|| {
         Failure::usage("this machine has made no kit")
             .hint("`lifeboat kit create` makes one, or name an archive")
     })?;
-    let document = if archive.is_dir() {
+    if archive.is_dir() {
         let manifest = manifest(&archive, context)?;
-        at_one_of(&manifest, &archive, context, |_, context| read_each(context))?
+        at_one_of(&manifest, &archive, context, |_, context| read_each(context))
     } else {
-        in_sandbox(&archive, args, context)?
-    };
-    if context.output.json {
-        context.output.document(&document)?;
-    } else {
-        let line = |read: &ReadFile| {
-            format!("{}: read {}, {}\n", read.job, escape::text(&read.file), format::size(read.bytes))
-        };
-        context.output.text(&document.read.iter().map(line).collect::<String>())?;
-        document.problems.iter().for_each(|problem| context.output.warn(&escape::text(problem)));
-        if document.problems.is_empty() {
-            context.output.note("The kit is enough: it opened the repository with nothing else.");
-        }
-        let limit = |limit: &Limit| format!("With the kit alone, you cannot {}\n", escape::text(&limit.text));
-        context.output.text(&document.cannot.iter().map(limit).collect::<String>())?;
+        in_sandbox(&archive, shares_file, context)
     }
-    Ok(if document.problems.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
 }
 
-fn in_sandbox(archive: &Path, args: &TestArgs, context: &Context) -> Result<Document, Failure> {
+fn in_sandbox(archive: &Path, shares_file: Option<&Path>, context: &Context) -> Result<Document, Failure> {
     let scratch = Scratch::create(None, "kit", context)?;
     let file = File::open(archive).map_err(|error| SysError::at("read", archive, error))?;
     tar::Archive::new(file).unpack(&scratch.path).map_err(|error| SysError::at("unpack", archive, error))?;
     let dir = scratch.path.join(FOLDER);
     let kit = Archive::read(archive)?.map(|kit| kit.manifest).unwrap_or_default();
-    let passphrase = key::of_kit(&dir, kit.sharing, &args.key, context)?;
+    let passphrase = key::of_kit(&dir, kit.sharing, shares_file, context)?;
     atomic_write(&dir.join(PASSPHRASE), passphrase.expose().as_bytes())?;
     let home = scratch.path.join("home");
     fs::create_dir(&home).map_err(|error| SysError::at("create", &home, error))?;

@@ -7,9 +7,8 @@ use qrcode::render::svg;
 
 use crate::app::context::Context;
 use crate::base::secret::SecretText;
-use crate::cli::commands::kit::key::KitKey;
-use crate::cli::commands::kit::programs;
-use crate::kit::{FILE_MAX_BYTES, FOLDER, Manifest, PROGRAM};
+use crate::kit::key::KitKey;
+use crate::kit::{FILE_MAX_BYTES, FOLDER, Manifest, PROGRAM, programs};
 use crate::notifying::people::people;
 use crate::runbook::show::{on_paper, paper};
 use crate::runbook::{library, read};
