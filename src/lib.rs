@@ -19,6 +19,7 @@ pub mod schedule;
 pub mod schema;
 pub mod settings;
 pub mod system;
+pub mod timers;
 pub mod web;
 
 pub use lifeboat_engine::{

@@ -33,7 +33,6 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
 use crate::bootstrap::destination;
-use crate::cli::commands::schedule;
 use crate::cli::commands::setup::answers::{Answers, NEVER, refuse_changes, source_beside};
 use crate::cli::commands::setup::restic::Restic;
 use crate::cli::commands::setup::steps::missing;
@@ -46,6 +45,7 @@ use crate::settings::global::GlobalArgs;
 use crate::settings::retention::RetentionSettings;
 use crate::sys::terminal;
 use crate::text::escape;
+use crate::timers;
 
 /// Set this machine up: key, repository, configuration, schedule, kit, a first backup and restore
 ///
@@ -204,7 +204,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         context.output.note(&escape::text(&exposure.text));
     }
     if args.schedule.as_deref() == Some(NEVER) {
-        context.output.note(if schedule::has_any(&configured()) {
+        context.output.note(if timers::has_any(&configured()) {
             "The schedule that was installed earlier is still there; `lifeboat schedule remove` ends it."
         } else {
             "No schedule was installed, as you asked."

@@ -3,10 +3,10 @@
 use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
-use crate::cli::commands::schedule;
 use crate::health::picture::Health;
 use crate::health::{overview, page, screen};
 use crate::oversight::health;
+use crate::timers;
 
 /// Show whether everything is backed up, checked and drilled as it should be
 ///
@@ -36,14 +36,14 @@ pub struct Args {
 /// The health that `status` and the monitors report, including installed tasks that will not start.
 pub fn picture(context: &Context) -> Result<Health, Failure> {
     let mut health = health::picture(context, false)?;
-    health.problems.extend(schedule::inactive(context));
+    health.problems.extend(timers::inactive(context));
     Ok(health)
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let silent = if args.refresh { health::refresh(context)? } else { None };
     let mut health = picture(context)?;
-    health.problems.extend(schedule::uninstalled(context));
+    health.problems.extend(timers::uninstalled(context));
     health::warn_if_unheard(context, &health);
     let output = &context.output;
     if output.json {

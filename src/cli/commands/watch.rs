@@ -10,7 +10,6 @@ use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
-use crate::cli::commands::schedule;
 use crate::health::digest::digest;
 use crate::health::picture::{Goal, Health, Problem};
 use crate::health::{news, screen};
@@ -22,6 +21,7 @@ use crate::oversight::health;
 use crate::settings::values::parse_duration;
 use crate::sys::service::Service;
 use crate::text::escape;
+use crate::timers;
 
 /// How often a watch that keeps running queries the repositories.
 const VISIT_EVERY: Duration = Duration::from_secs(900);
@@ -167,7 +167,7 @@ fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result
     let goals: Vec<Goal> = health.goals().into_iter().cloned().collect();
     health::warn_if_unheard(context, &health);
     raise(&health, &notifier, notifications, context)?;
-    let schedule = schedule::watch(context);
+    let schedule = timers::watch(context);
     health.problems.extend(schedule.clone());
     notifier.send_digest(&health.host, |open| digest(&health, open))?;
     let budget = notifications.directory.wait.max(Duration::from_secs(30));

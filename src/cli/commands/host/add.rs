@@ -13,7 +13,6 @@ use crate::app::{opening, replicas};
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
 use crate::cli::commands::host::{AddArgs, login};
-use crate::cli::commands::schedule;
 use crate::crypto::recipients::SlotRecipient;
 use crate::crypto::x25519::Identity;
 use crate::oversight::health;
@@ -24,6 +23,7 @@ use crate::repo::open::Repository;
 use crate::store::{check_url, directory_of};
 use crate::sys::file::{absolute, atomic_write, create_private_dir, fitting_name, read_text};
 use crate::text::escape;
+use crate::timers;
 
 const KEY_MAX_BYTES: u64 = 4096;
 
@@ -75,7 +75,7 @@ pub fn run(args: &AddArgs, context: &Context) -> CommandResult {
             )
         },
     )?;
-    if let Some(problem) = schedule::uninstalled(context) {
+    if let Some(problem) = timers::uninstalled(context) {
         context.output.note(&format!("For this machine to watch its hosts, run: {}", problem.command));
     }
     Ok(replicas::ended(context, repository.client()))

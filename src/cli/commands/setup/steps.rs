@@ -12,8 +12,6 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
 use crate::bootstrap::destination;
-use crate::cli::commands::schedule;
-use crate::cli::commands::schedule::trial::{self, Trial};
 use crate::cli::commands::setup::answers::{Answers, MARK, NEVER, replacement_hook};
 use crate::cli::commands::setup::call::call;
 use crate::cli::commands::setup::key::recipient;
@@ -31,6 +29,8 @@ use crate::sys::command::Input;
 use crate::sys::file::remove_if_present;
 use crate::sys::file::{atomic_write, create_private, create_private_dir};
 use crate::text::escape;
+use crate::timers;
+use crate::timers::trial::{self, Trial};
 
 /// Marker file in the state directory, written once a test message has been delivered.
 const FIRST_MESSAGE: &str = "first-message";
@@ -109,7 +109,7 @@ pub fn missing(
         None => {
             args.schedule.as_deref() != Some(NEVER)
                 && settings.job.values().any(|job| job.schedule.is_some())
-                && !schedule::is_installed(context)?
+                && !timers::is_installed(context)?
         }
     };
     if is_scheduled {
@@ -129,7 +129,7 @@ pub fn missing(
     }
     steps.extend(kit);
     let is_untried =
-        state.join(UNTRIED).exists() && args.schedule.as_deref() != Some(NEVER) && schedule::has_any(context);
+        state.join(UNTRIED).exists() && args.schedule.as_deref() != Some(NEVER) && timers::has_any(context);
     if is_scheduled || is_untried {
         steps
             .push(Step { what: "run the scheduled backups as the scheduler will".into(), work: Work::Trial });

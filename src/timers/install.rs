@@ -9,14 +9,14 @@ use crate::app::context::Context;
 use crate::app::disks;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
-use crate::cli::commands::schedule::crontab::Crontab;
-use crate::cli::commands::schedule::place::Place;
-use crate::cli::commands::schedule::tasks::plain;
-use crate::cli::commands::schedule::{PlaceArgs, installed, is_selected, last_valid, needs, repository_of};
 use crate::schedule::files::{MARK, Task};
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write_with, create_private_dir};
 use crate::text::escape;
+use crate::timers::crontab::Crontab;
+use crate::timers::place::Place;
+use crate::timers::tasks::plain;
+use crate::timers::{Request, chosen, installed, is_selected, last_valid, needs, repository_of};
 
 /// The files that are missing or outdated, with their new contents.
 fn changed(place: &Place, tasks: &[&Task], context: &Context) -> Result<Vec<(PathBuf, String)>, Failure> {
@@ -77,7 +77,8 @@ fn update(
 }
 
 /// Updates the files according to the configuration. Tasks that were not selected are not changed.
-pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> CommandResult {
+pub fn install(request: &Request, context: &Context) -> CommandResult {
+    let (place, tasks) = (&Place::new(request, context)?, chosen(request, context)?);
     let other = place.other();
     other.iter().chain([place]).try_for_each(|place| place.expect_ours(context))?;
     let chosen: Vec<&Task> = tasks.iter().filter(|(_, is_chosen)| *is_chosen).map(|(task, _)| task).collect();
@@ -129,8 +130,9 @@ pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> Comm
 }
 
 /// Removes the files of both schedulers, unless one is named.
-pub fn remove(place: &Place, args: &PlaceArgs, context: &Context) -> CommandResult {
-    let (names, other) = (&args.names, place.other().filter(|_| args.with.is_none()));
+pub fn remove(request: &Request, context: &Context) -> CommandResult {
+    let place = &Place::new(request, context)?;
+    let (names, other) = (&request.names, place.other().filter(|_| request.with.is_none()));
     let places = || other.iter().chain([place]);
     places().try_for_each(|place| place.expect_ours(context))?;
     let own: Vec<_> = places().flat_map(Place::texts).collect();

@@ -8,8 +8,6 @@ use crate::app::context::Context;
 use crate::app::disks;
 use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
-use crate::cli::commands::schedule::crontab::Crontab;
-use crate::cli::commands::schedule::{PlaceArgs, installed, settled};
 use crate::notifying::{self, Activity};
 use crate::schedule::files::{
     Installation, MARK, Rights, Scheduler, Task, configuration_of, is_guest, program_of,
@@ -20,6 +18,8 @@ use crate::sys::command::{Input, Invocation};
 use crate::sys::file::remove_if_present;
 use crate::sys::target::shared::is_for_group;
 use crate::text::escape;
+use crate::timers::crontab::Crontab;
+use crate::timers::{Request, installed, settled};
 
 /// The directories in which systemd looks for plain and for encrypted credentials.
 const CREDENTIALS: [(&str, &str); 2] =
@@ -38,11 +38,11 @@ pub struct Place {
 }
 
 impl Place {
-    pub fn new(args: &PlaceArgs, context: &Context) -> Result<Self, Failure> {
+    pub fn new(request: &Request, context: &Context) -> Result<Self, Failure> {
         let is_root = context.environment.is_root;
         let scheduler =
-            args.with.unwrap_or(if runs_systemd() { Scheduler::Systemd } else { Scheduler::Cron });
-        let dir = match (&args.dir, scheduler) {
+            request.with.unwrap_or(if runs_systemd() { Scheduler::Systemd } else { Scheduler::Cron });
+        let dir = match (&request.dir, scheduler) {
             (Some(dir), _) => dir.clone(),
             (None, Scheduler::Systemd) if is_root => UNITS.into(),
             (None, Scheduler::Cron) => CRON_FILES.into(),
@@ -53,9 +53,9 @@ impl Place {
                 config.join("systemd/user")
             }
         };
-        let place = Self { dir, scheduler, is_root, is_live: args.dir.is_none() };
+        let place = Self { dir, scheduler, is_root, is_live: request.dir.is_none() };
         // Keep using cron if an earlier install chose it with `--with cron`.
-        let is_open = args.with.is_none() && scheduler == Scheduler::Systemd && place.own().is_empty();
+        let is_open = request.with.is_none() && scheduler == Scheduler::Systemd && place.own().is_empty();
         if is_open && place.is_live && !is_root && !crontab().tasks().is_empty() {
             return Ok(Self { dir: CRON_FILES.into(), scheduler: Scheduler::Cron, ..place });
         }

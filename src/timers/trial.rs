@@ -7,14 +7,14 @@ use std::path::Path;
 use crate::app::context::{Context, ON_TRIAL};
 use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
-use crate::cli::commands::schedule::PlaceArgs;
-use crate::cli::commands::schedule::place::Place;
-use crate::cli::commands::schedule::tasks::tasks;
 use crate::schedule::files::{CRON_PATH, Scheduler, Task};
 use crate::settings::environment;
 use crate::sys::child::Ending;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::file::{atomic_write, remove_if_present};
+use crate::timers::Request;
+use crate::timers::place::Place;
+use crate::timers::tasks::tasks;
 
 /// How the scheduled backups fared; the worst comes last.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,7 +33,7 @@ pub fn run(context: &Context) -> Result<Trial, Failure> {
 }
 
 fn run_each(context: &Context) -> Result<Trial, Failure> {
-    let (place, mut worst) = (Place::new(&PlaceArgs::default(), context)?, Trial::Complete);
+    let (place, mut worst) = (Place::new(&Request::default(), context)?, Trial::Complete);
     for task in tasks(context)?.iter().filter(|task| task.job().is_some()) {
         let (scheduler, (ending, said)) = match place.scheduler {
             Scheduler::Systemd => ("systemd", by_systemd(task, context)?),

@@ -10,7 +10,6 @@ use std::time::Duration;
 use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::base::duration::spell;
-use crate::cli::commands::schedule::settled;
 use crate::health::objectives::Objectives;
 use crate::oversight::health;
 use crate::schedule::calendar::{Calendar, FORGET_DAILY, FORGET_WEEKLY, within};
@@ -20,6 +19,7 @@ use crate::settings::model::{Job, JobSettings};
 use crate::settings::repository::RepositorySettings;
 use crate::settings::retention::RetentionSettings;
 use crate::store::directory_of;
+use crate::timers::settled;
 
 /// All scheduled tasks, backups first.
 pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
