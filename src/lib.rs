@@ -13,6 +13,7 @@ pub mod notifying;
 pub mod oversight;
 pub mod plan;
 pub mod portal;
+pub mod recovery;
 pub mod rescue;
 pub mod runbook;
 pub mod schedule;

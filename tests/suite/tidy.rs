@@ -31,7 +31,7 @@ const FLOORS: &[&[&str]] = &[
     &["bootstrap", "notifying"],
     &["kit"],
     &["oversight"],
-    &["job", "timers"],
+    &["job", "recovery", "timers"],
     &["cli"],
 ];
 

@@ -6,7 +6,6 @@ mod moment;
 mod place;
 mod report;
 pub mod restore;
-pub mod server;
 
 use crate::app::context::Context;
 use crate::app::exit::CommandResult;

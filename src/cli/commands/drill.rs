@@ -1,9 +1,5 @@
 //! `lifeboat drill`: rehearses recoveries, and shows what earlier drills proved.
 
-mod boot;
-pub(super) mod finish;
-mod fleet;
-mod run;
 pub(super) mod show;
 
 use std::path::PathBuf;
@@ -15,6 +11,8 @@ use crate::app::context::Context;
 use crate::app::exit::CommandResult;
 use crate::app::guarding::TrustedArg;
 use crate::cli::values::parse_secret;
+use crate::recovery::drill;
+use crate::recovery::drill::Request;
 use crate::settings::values::{parse_duration, parse_percent, parse_size};
 
 /// Rehearse recoveries, and prove that they work
@@ -132,13 +130,6 @@ pub struct RunArgs {
     pub owner: Option<String>,
 }
 
-impl RunArgs {
-    /// True if nothing narrows the drill down.
-    fn is_of_all(&self) -> bool {
-        self.names.is_empty() && !self.fleet
-    }
-}
-
 /// Commands for past drills.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum Command {
@@ -207,8 +198,12 @@ pub struct VerifyArgs {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     args.run.trust.apply(context);
+    let request = request!(args.run => Request {
+        names, fleet, random, sample, dir, rto, rpo, without_replica, without_cache, tool_less, boot, check,
+        boot_timeout, memory, secret, by, approved_by, owner
+    });
     match &args.command {
-        None => run::run(&args.run, context),
+        None => drill::run(&request, context, show::kept),
         Some(Command::List) => show::list(context),
         Some(Command::Show(args)) => show::show(args, context),
         Some(Command::Verify(args)) => show::verify(args, context),

@@ -2,37 +2,16 @@
 //!
 //! It does what `drill` rehearses, without the sandbox, and accepts the same names.
 
-mod advice;
-mod ask;
-mod damaged;
-mod disks;
-mod hosts;
-mod room;
-mod show;
-
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::exit::CommandResult;
 use crate::app::guarding::TrustedArg;
-use crate::app::opening;
-use crate::app::operator::operator;
-use crate::app::published::mark_recovered;
-use crate::base::moment;
-use crate::base::role::Role;
-use crate::bootstrap;
-use crate::cli::commands::drill::finish;
-use crate::cli::commands::rescue::ask::Asked;
+use crate::cli::commands::drill::show::kept;
 use crate::cli::values::parse_secret;
-use crate::drill::record::Drill;
-use crate::notifying::{self, Activity};
-use crate::repo::open::prefetch::Purpose;
-use crate::repo::read::IndexedRepository;
+use crate::recovery::rescue::{self, Request};
 use crate::rescue::disks::mapping;
-use crate::rescue::state::{Rescue, unfinished};
 use crate::settings::values::parse_size;
-use crate::sys::file::absolute;
-use crate::text::{escape, format};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -123,115 +102,8 @@ pub struct Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     args.trust.apply(context);
-    let choice = context.repository(None)?;
-    let activity = Activity::of_repository("restore", &choice);
-    match rescue(args, context) {
-        Ok(Some(drill)) => {
-            drill
-                .rehearsals
-                .iter()
-                .for_each(|one| finish::record_and_notify(one, &drill.id, &activity, context));
-            Ok(drill.result.kind().map_or(Outcome::Done, Outcome::Told))
-        }
-        Ok(None) => Ok(Outcome::Done),
-        Err(failure) => {
-            let result = Err(failure);
-            notifying::ended(context, &activity, &result);
-            result
-        }
-    }
-}
-
-/// Runs the rescue and returns its record, or `None` for a dry run.
-fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
-    context.interrupt()?;
-    let state_dir = context.state_dir()?;
-    let _lock = hosts::lock(&state_dir)?;
-    let repository = opening::repository(context, None, Role::Restorer)?;
-    repository.keyring().need(Role::Restorer, "restoring files")?;
-    let is_selected = |names: &[String], target: &PathBuf| {
-        (args.names.is_empty() || args.names == names)
-            && args.target.as_ref().is_none_or(|wanted| absolute(wanted) == *target)
-    };
-    let mut open = unfinished(&state_dir);
-    open.retain(|rescue| is_selected(&rescue.names, &rescue.target) && rescue.disks == args.to_disk);
-    // A rebuild that was refused before its first step has nothing to continue.
-    for idle in
-        open.extract_if(.., |one| !one.disks.is_empty() && disks::open_plan(one, &state_dir).is_none())
-    {
-        idle.remove(&state_dir)?;
-    }
-    if args.restart && !args.dry_run {
-        open.drain(..).try_for_each(|rescue| {
-            hosts::end_session(&rescue, &state_dir)?;
-            Ok::<_, Failure>(rescue.remove(&state_dir)?)
-        })?;
-    }
-    let begun = open.pop().filter(|_| !args.restart);
-    let mut asked = ask::ask(args, begun.as_ref(), context, &repository)?;
-    let is_new = begun.is_none();
-    let mut rescue = begun.unwrap_or_else(|| hosts::begin(&asked));
-    if let Some(text) = &args.before {
-        rescue.before = Some(moment::parse(text, context.clock.now()).map_err(Failure::usage)?.last);
-    }
-    let began = format::timestamp(rescue.began);
-    if !is_new && rescue.disks.is_empty() {
-        context.output.note(&format!(
-            "continuing the rescue to {} that was begun at {began}: restored data is compared again; \
-             --restart takes newer snapshots",
-            escape::path(&rescue.target)
-        ));
-    } else if !is_new {
-        context
-            .output
-            .note(&format!("continuing the rebuild that was begun at {began}; --restart --wipe starts over"));
-    }
-    if !args.dry_run && rescue.disks.is_empty() {
-        hosts::end_session(&rescue, &state_dir)?;
-    }
-    let indexed = repository.load_for_reading(Purpose::Other)?;
-    // Read before the rescue, which may bring back a configuration with an outdated address.
-    let url = context.repository(None)?.url;
-    let is_configured =
-        context.settings()?.repository.values().any(|one| Path::new(&one.url) == Path::new(&url));
-    let drill = if rescue.disks.is_empty() {
-        restore(args, (&mut asked, &mut rescue), is_new, context, &indexed)?
-    } else {
-        disks::rebuild(args, (&mut asked, &mut rescue), context, &indexed)?
-    };
-    let Some(mut drill) = drill else {
-        context.output.note("nothing was done");
-        return Ok(None);
-    };
-    drill.rehearsals.iter_mut().for_each(|job| advice::annotate(job, &asked.snapshot_list));
-    drill.conclude(&operator(None), context.clock.now());
-    finish::keep(&mut drill, indexed.repository(), &state_dir, context)?;
-    rescue.remove(&state_dir)?;
-    if is_configured && asked.target == Path::new("/") {
-        bootstrap::keep_address(&url, context)?;
-    }
-    if rescue.disks.is_empty() {
-        advice::next(&drill, rescue.before, &asked.snapshot_list, context, &indexed)?;
-    } else {
-        advice::after_rebuild(&drill, rescue.before, context);
-    }
-    Ok(Some(drill))
-}
-
-/// Restores the hosts below the target. Returns the record, or `None` for a dry run.
-fn restore(
-    args: &Args,
-    (asked, rescue): (&mut Asked, &mut Rescue),
-    is_new: bool,
-    context: &Context,
-    indexed: &IndexedRepository,
-) -> Result<Option<Drill>, Failure> {
-    let hosts = hosts::prepare(asked, rescue, context, indexed)?;
-    if args.dry_run {
-        return Ok(None);
-    }
-    if asked.target == Path::new("/") {
-        mark_recovered(context)?;
-    }
-    hosts::execute(rescue, (hosts, is_new), &args.confirm, context, indexed).map(Some)
+    let request = request!(args => Request {
+        names, target, to_disk, size, wipe, secret, before, dry_run, confirm, restart
+    });
+    rescue::run(&request, context, kept)
 }

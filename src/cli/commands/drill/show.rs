@@ -13,27 +13,12 @@ use crate::drill::evidence::{self, Read};
 use crate::drill::record::Drill;
 use crate::drill::report::{junit, report};
 use crate::drill::saved::{self, RECORD_MAX_BYTES};
-use crate::health::objectives::Objectives;
+use crate::recovery::finish::{objectives, system};
 use crate::repo::open::pin;
 use crate::rescue::record::Rehearsal;
 use crate::sys::file::read_bounded;
-use crate::system::parse::names::parse_os_release;
 use crate::text::table::{Shrink, Table};
 use crate::text::{escape, format};
-
-/// The operating system of this machine.
-pub fn system() -> String {
-    let release = std::fs::read_to_string("/etc/os-release").unwrap_or_default();
-    let title = parse_os_release(&release).title;
-    if title.is_empty() { std::env::consts::OS.to_owned() } else { title }
-}
-
-/// The job's objectives, falling back to the global objectives.
-pub fn objectives(context: &Context, job: Option<&str>) -> Objectives {
-    let Ok(settings) = context.settings() else { return Objectives::default() };
-    let job = job.and_then(|name| settings.job.get(name));
-    job.map_or_else(|| settings.objectives.clone(), |job| job.objectives.clone())
-}
 
 /// Why the rehearsal `one` is due again, if it is. `plan` is the current plan's hash, if known.
 pub fn due_now(context: &Context, drill: &Drill, one: &Rehearsal, plan: Option<&str>) -> Option<String> {
@@ -133,4 +118,15 @@ pub fn verify(args: &VerifyArgs, context: &Context) -> CommandResult {
         escape::text(&signer.label),
         signer.role,
     ))
+}
+
+/// Shows a drill or rescue that has just ended, and whose record is in `file`.
+pub fn kept(drill: &Drill, file: &Path, context: &Context) -> CommandResult {
+    let file = escape::shell(&file.to_string_lossy());
+    let report = report(drill, &format!("to check it: lifeboat drill verify {file}"));
+    if context.output.json {
+        context.output.document(drill)
+    } else {
+        context.output.text(&report.text(context.output.width, context.output.style))
+    }
 }

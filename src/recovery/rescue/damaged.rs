@@ -3,8 +3,8 @@
 use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::browse::choosing::leave_unreadable;
-use crate::cli::commands::rescue::ask::Asked;
 use crate::plan::files::reading;
+use crate::recovery::rescue::ask::Asked;
 use crate::repo::layout::host_for_key;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;

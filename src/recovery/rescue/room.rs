@@ -9,9 +9,9 @@ use std::path::Path;
 
 use crate::app::context::Context;
 use crate::app::exit::Failure;
-use crate::cli::commands::rescue::show::space;
 use crate::plan::artefact::Plan;
 use crate::plan::look::{LOADED_TIMES, existing};
+use crate::recovery::rescue::show::space;
 use crate::repo::snapshot::choose::SnapshotList;
 use crate::rescue::state::{Loading, loaded, loading_of};
 use crate::sys::space::free;

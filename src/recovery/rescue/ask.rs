@@ -12,8 +12,8 @@ use crate::app::missing_jobs::{Missing, is_named, missing};
 use crate::base::error_kind::ErrorKind;
 use crate::base::moment;
 use crate::base::time::Timestamp;
-use crate::cli::commands::rescue::Args;
 use crate::plan::build::BARE_METAL_ROOT;
+use crate::recovery::rescue::Request;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::describe;
@@ -42,15 +42,15 @@ pub struct Asked {
     pub disks: Vec<String>,
 }
 
-/// Prompts for anything missing from `args`. A resumed rescue (`begun`) keeps its answers and snapshots.
+/// Prompts for anything missing from `request`. A resumed rescue (`begun`) keeps its answers and snapshots.
 pub fn ask(
-    args: &Args,
+    request: &Request,
     begun: Option<&Rescue>,
     context: &Context,
     repository: &Repository,
 ) -> Result<Asked, Failure> {
     let now = context.clock.now();
-    let named = begun.map_or(&args.names, |rescue| &rescue.names);
+    let named = begun.map_or(&request.names, |rescue| &rescue.names);
     let mut snapshot_list = read_named(repository, named)?;
     if let Some(damage) = snapshot_list.damage(|_| true) {
         context.skip(&damage);
@@ -58,7 +58,7 @@ pub fn ask(
 
     follow_renames(context, repository, &mut snapshot_list, named);
     let typed =
-        args.before.as_ref().map(|text| moment::parse(text, now).map_err(Failure::usage)).transpose()?;
+        request.before.as_ref().map(|text| moment::parse(text, now).map_err(Failure::usage)).transpose()?;
     let mut doubts = Vec::new();
     if let Some(time) = typed.map(|time| time.last).or(begun.and_then(|rescue| rescue.before)) {
         snapshot_list.read_dates(repository.client(), repository.keyring())?;
@@ -76,7 +76,7 @@ pub fn ask(
         let mut newest = snapshot_list.newest_of_each(now);
         newest.retain(|one| is_asked(one));
         newest.iter().for_each(|one| warn_of_mass_change(context, snapshot_list, one, now));
-        if args.before.is_none() && begun.is_none_or(|rescue| rescue.before.is_none()) {
+        if request.before.is_none() && begun.is_none_or(|rescue| rescue.before.is_none()) {
             let bases = Span::all(newest).into_iter().filter(|base| base.window.is_some());
             locks::tell_of_hidden_log(context, repository, bases.map(|base| base.system).collect());
         }
@@ -97,8 +97,8 @@ pub fn ask(
         return Err(Failure::usage("the repository has no snapshots, so there is nothing to bring back")
             .hint("if they were deleted, see `lifeboat recover`"));
     }
-    let mut names = args.names.clone();
-    if names.is_empty() && there.len() > 1 && args.target.is_none() && args.to_disk.is_empty() {
+    let mut names = request.names.clone();
+    if names.is_empty() && there.len() > 1 && request.target.is_none() && request.to_disk.is_empty() {
         names = which(&there, context);
     }
     let unknown = names.iter().find(|name| !newest.iter().any(|one| is_selected(name, one)));
@@ -107,9 +107,9 @@ pub fn ask(
         return Err(Failure::usage(format!("no job or host is called {}", escape::text(name)))
             .hint(format!("there are snapshots of {}", there.join(", "))));
     }
-    let target = match &args.target {
+    let target = match &request.target {
         Some(target) => absolute(target),
-        None if args.to_disk.is_empty() => place(context)?,
+        None if request.to_disk.is_empty() => place(context)?,
         None => BARE_METAL_ROOT.into(),
     };
     root_of(&target)?;
@@ -129,7 +129,7 @@ pub fn ask(
             Failure::usage("a running system can replace one host only").hint(format!("name one of {hosts}"))
         );
     }
-    if !args.to_disk.is_empty() && hosts.len() != 1 {
+    if !request.to_disk.is_empty() && hosts.len() != 1 {
         let hosts = hosts.into_iter().collect::<Vec<_>>().join(", ");
         return Err(Failure::usage("--to-disk rebuilds one host").hint(format!("name one of {hosts}")));
     }
@@ -151,7 +151,7 @@ pub fn ask(
     }
     tell(&names, &snapshot_list);
     let missing = missing_of(&names, context, repository, &snapshot_list)?;
-    Ok(Asked { snapshot_list, missing, names, target, disks: args.to_disk.clone() })
+    Ok(Asked { snapshot_list, missing, names, target, disks: request.to_disk.clone() })
 }
 
 /// A snapshot from after a mass change may hold what an intruder has encrypted.

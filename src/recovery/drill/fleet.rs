@@ -6,12 +6,12 @@ use crate::app::exit::Failure;
 use crate::app::missing_jobs::{Missing, lacking};
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
-use crate::cli::commands::drill::RunArgs;
 use crate::health::objectives::Objectives;
 use crate::health::picture::title;
 use crate::health::roster::{Entry, covering, host_name};
 use crate::health::seen::NO_JOB;
 use crate::oversight::health;
+use crate::recovery::drill::Request;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::{SnapshotList, host_of};
@@ -69,7 +69,7 @@ impl Others {
     }
 
     /// Brings `missing` in line with the roster: resting jobs are not missed, and those that never began are.
-    pub fn correct(&self, missing: &mut Vec<Missing>, args: &RunArgs, now: Timestamp) {
+    pub fn correct(&self, missing: &mut Vec<Missing>, request: &Request, now: Timestamp) {
         let rests = |(host, job): &Missing| {
             self.find(host, job.job.as_deref()).is_some_and(|(entry, _)| entry.rest.is_some())
         };
@@ -79,7 +79,8 @@ impl Others {
             job.name = title(&entry.host, &entry.job);
             job.job.take_if(|name| name == NO_JOB);
             let is_asked = |name: &String| [&entry.host, &entry.job, &job.name].contains(&name);
-            let is_wanted = args.is_of_all() || args.fleet && *is_covered || args.names.iter().any(is_asked);
+            let is_wanted =
+                request.is_of_all() || request.fleet && *is_covered || request.names.iter().any(is_asked);
             if is_wanted && missing.iter().all(|(_, other)| other.name != job.name) {
                 missing.push((entry.host.clone(), job));
             }

@@ -4,12 +4,12 @@ use std::path::Path;
 
 use crate::app::choosing;
 use crate::app::context::Context;
-use crate::app::exit::Failure;
+use crate::app::exit::{CommandResult, Failure};
 use crate::base::time::Timestamp;
-use crate::cli::commands::drill::show::system;
 use crate::drill::record::{Drill, SCHEMA};
-use crate::drill::report::{report, summary};
+use crate::drill::report::summary;
 use crate::drill::{evidence, saved};
+use crate::health::objectives::Objectives;
 use crate::notify::alarm::advice;
 use crate::notify::event::Outcome as EventOutcome;
 use crate::notifying::{self, Activity};
@@ -17,9 +17,13 @@ use crate::repo::open::Repository;
 use crate::rescue::disks::BOOT;
 use crate::rescue::record::{Finding, Rehearsal, Verdict};
 use crate::sys::process;
+use crate::system::parse::names::parse_os_release;
 use crate::text::escape;
 
 const FINDINGS_LISTED_MAX: usize = 20;
+
+/// Shows the record that was kept in this file, before the advice that follows from it.
+pub type Show = fn(&Drill, &Path, &Context) -> CommandResult;
 
 /// Records one rehearsal of the drill `id`, and raises its event.
 pub fn record_and_notify(one: &Rehearsal, id: &str, of_repository: &Activity, context: &Context) {
@@ -80,6 +84,7 @@ pub fn keep(
     repository: &Repository,
     state_dir: &Path,
     context: &Context,
+    show: Show,
 ) -> Result<(), Failure> {
     drill.summary = summary(drill);
     let envelope = evidence::sign(repository, drill)?;
@@ -91,12 +96,19 @@ pub fn keep(
         let told = escape::text(failure.message());
         context.output.warn(&format!("the evidence is kept on this machine only: {told}"));
     }
-    let file = escape::shell(&file.to_string_lossy());
-    let report = report(drill, &format!("to check it: lifeboat drill verify {file}"));
-    if context.output.json {
-        context.output.document(drill)?
-    } else {
-        context.output.text(&report.text(context.output.width, context.output.style))?
-    };
-    Ok(())
+    show(drill, &file, context).map(drop)
+}
+
+/// The operating system of this machine.
+pub fn system() -> String {
+    let release = std::fs::read_to_string("/etc/os-release").unwrap_or_default();
+    let title = parse_os_release(&release).title;
+    if title.is_empty() { std::env::consts::OS.to_owned() } else { title }
+}
+
+/// The job's objectives, falling back to the global objectives.
+pub fn objectives(context: &Context, job: Option<&str>) -> Objectives {
+    let Ok(settings) = context.settings() else { return Objectives::default() };
+    let job = job.and_then(|name| settings.job.get(name));
+    job.map_or_else(|| settings.objectives.clone(), |job| job.objectives.clone())
 }

@@ -5,13 +5,13 @@ use std::path::Path;
 use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
-use crate::cli::commands::rescue::ask::Asked;
-use crate::cli::commands::rescue::{Args, damaged, hosts, show};
 use crate::drill::record::Drill;
 use crate::plan::apply::cut_off::cut_off;
 use crate::plan::artefact::Plan;
 use crate::plan::error::PlanError;
 use crate::plan::saved;
+use crate::recovery::rescue::ask::Asked;
+use crate::recovery::rescue::{Request, damaged, hosts, show};
 use crate::repo::read::IndexedRepository;
 use crate::rescue;
 use crate::rescue::disks::run::{End, execute};
@@ -29,7 +29,7 @@ pub fn open_plan(rescue: &Rescue, state_dir: &Path) -> Option<Plan> {
 
 /// Returns the record, on which the caller must call `conclude`; `None` for a dry run.
 pub fn rebuild(
-    args: &Args,
+    request: &Request,
     (asked, rescue): (&mut Asked, &mut Rescue),
     context: &Context,
     indexed: &IndexedRepository,
@@ -43,7 +43,7 @@ pub fn rebuild(
         let host = match open_plan(rescue, &state_dir) {
             Some(plan) => original.host(preparing, &rescue.disks.join(", "), Some(plan)),
             None => {
-                let disks = mapping::of(&original.state, &rescue.disks, args.size, args.wipe)?;
+                let disks = mapping::of(&original.state, &rescue.disks, request.size, request.wipe)?;
                 original.prepare(preparing, (&disks, &rescue.target), &[], Vec::new()).map_err(with_hint)?
             }
         };
@@ -57,12 +57,12 @@ pub fn rebuild(
     plan.forecast.warnings.iter().for_each(|warning| context.output.warning(&escape::text(warning)));
     hosts::expect_room(&[plan])?;
     saved::put(&state_dir, plan)?;
-    if args.dry_run {
+    if request.dry_run {
         return Ok(None);
     }
     // An image that does not exist yet overwrites nothing, and one that this rescue has begun is its own.
-    let is_own = |path: &str| !Path::new(path).exists() || rescue.plans.contains(&plan.id) && !args.wipe;
-    let mut confirmed = args.confirm.clone();
+    let is_own = |path: &str| !Path::new(path).exists() || rescue.plans.contains(&plan.id) && !request.wipe;
+    let mut confirmed = request.confirm.clone();
     confirmed.extend(plan.content.target.disks.iter().filter_map(|disk| match &disk.disk.place {
         Place::Image { path } if is_own(path) => Some(path.clone()),
         _ => None,
@@ -73,7 +73,7 @@ pub fn rebuild(
         execute(running, &original, &mut all[0], &confirmed).map_err(with_hint)
     };
     let again = "the same command continues from there";
-    match hosts::within(context, indexed, &args.secret, run)? {
+    match hosts::within(context, indexed, &request.secret, run)? {
         End::Built => {}
         End::Failed(why) => return Err(Failure::new(ErrorKind::Failed, why).hint(again)),
         End::Waiting(why) => return Err(Failure::new(ErrorKind::Waiting, why).hint(again)),

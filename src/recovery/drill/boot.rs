@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use crate::app::choosing;
 use crate::app::context::Context;
 use crate::app::exit::Failure;
-use crate::cli::commands::drill::RunArgs;
 use crate::drill::boot::{self, Limits, saved};
 use crate::drill::error::DrillError;
 use crate::drill::prepare::of_snapshot;
 use crate::drill::rehearse::execute;
 use crate::drill::scratch::release;
 use crate::plan::files::reading;
+use crate::recovery::drill::Request;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::{SnapshotList, host_of, series};
 use crate::rescue;
@@ -25,7 +25,7 @@ use crate::text::escape;
 
 /// Starts each machine and each set of disks that the jobs of `newest` have saved.
 pub fn rehearse(
-    args: &RunArgs,
+    request: &Request,
     rehearsing: &rescue::context::Context<'_>,
     context: &Context,
     newest: &[&Snapshot],
@@ -35,7 +35,7 @@ pub fn rehearse(
     let is_chosen =
         |one: &Snapshot| newest.iter().any(|new| series(new) == series(one) && one.time <= new.time);
     snapshot_list.snapshots.retain(is_chosen);
-    let limits = Limits { memory_bytes: args.memory, time: args.boot_timeout };
+    let limits = Limits { memory_bytes: request.memory, time: request.boot_timeout };
     let mut by_host: BTreeMap<String, Vec<Job<'_>>> = BTreeMap::new();
     let (mut rehearsals, mut passed) = (Vec::new(), Vec::new());
     for job in jobs(&snapshot_list, &reading(rehearsing.indexed, rehearsing.interrupt), context.clock.now()) {
@@ -51,7 +51,7 @@ pub fn rehearse(
             let place = rehearsing.scratch.join(format!("{number}-machine"));
             saved::start(rehearsing, &disks, &limits, &place, &mut rehearsal)?;
         }
-        if !args.check.is_empty() {
+        if !request.check.is_empty() {
             rehearsal.find(
                 Verdict::Partial,
                 BOOT,
@@ -70,7 +70,8 @@ pub fn rehearse(
         }
         let original = Original::find(rehearsing, name, jobs)?;
         let place = rehearsing.scratch.join(rehearsals.len().to_string());
-        match boot::rehearse(rehearsing, &original, (&wishes(args, &original, context)?, &limits), &place) {
+        match boot::rehearse(rehearsing, &original, (&wishes(request, &original, context)?, &limits), &place)
+        {
             // What is wrong with one host must not keep the others from being drilled.
             Err(error @ (DrillError::Room { .. } | DrillError::Rescue(RescueError::Unfit(_))))
                 if !is_alone =>
@@ -94,11 +95,11 @@ pub fn rehearse(
 }
 
 /// What the job asks of the started machine: as it is configured now on its own host, or else as at its backup.
-fn wishes(args: &RunArgs, original: &Original<'_>, context: &Context) -> Result<BootWishes, Failure> {
+fn wishes(request: &Request, original: &Original<'_>, context: &Context) -> Result<BootWishes, Failure> {
     let (snapshot, settings) = (original.snapshot, context.settings()?);
     let job = snapshot.job.as_ref().and_then(|name| settings.job.get(name));
     let job = job.filter(|job| job.host.clone().unwrap_or_else(|| choosing::host(context)) == snapshot.host);
     let mut wishes = job.map_or_else(|| BootWishes::of(snapshot), |job| job.boot_wishes());
-    wishes.checks.extend(args.check.iter().cloned());
+    wishes.checks.extend(request.check.iter().cloned());
     Ok(wishes)
 }

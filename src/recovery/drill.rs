@@ -1,7 +1,10 @@
 //! Runs a new drill: selects snapshots, rehearses restoring them and stores the signed result.
 
+pub mod boot;
+pub mod fleet;
+
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use crate::app::choosing::{self, follow_renames, read_named};
 use crate::app::context::{Context, RepositoryChoice};
@@ -13,10 +16,6 @@ use crate::app::plan_file::read;
 use crate::app::{opening, published};
 use crate::base::hex;
 use crate::base::role::Role;
-use crate::cli::commands::drill::finish::{begun, keep, record_and_notify};
-use crate::cli::commands::drill::fleet::Others;
-use crate::cli::commands::drill::show::objectives;
-use crate::cli::commands::drill::{RunArgs, boot};
 use crate::crypto::derive::random_bytes;
 use crate::drill::error::DrillError;
 use crate::drill::prepare::{Prepared, of_plan, of_snapshot};
@@ -27,6 +26,8 @@ use crate::drill::tool_less::{self, RESTORE_SCRIPT, Tools};
 use crate::health::objectives::Objectives;
 use crate::notifying::{self, Activity};
 use crate::plan::file::model::PlanFile;
+use crate::recovery::drill::fleet::Others;
+use crate::recovery::finish::{Show, begun, keep, objectives, record_and_notify};
 use crate::repo::open::prefetch::Purpose;
 use crate::repo::open::{LocalPaths, Repository};
 use crate::repo::read::IndexedRepository;
@@ -42,6 +43,29 @@ use crate::sys::process;
 use crate::sys::space::free;
 use crate::text::{escape, format};
 
+/// The options of `lifeboat drill`, whose help explains them.
+#[derive(Clone, Debug)]
+pub struct Request {
+    pub names: Vec<String>,
+    pub fleet: bool,
+    pub random: bool,
+    pub sample: Option<f64>,
+    pub dir: Option<PathBuf>,
+    pub rto: Option<Duration>,
+    pub rpo: Option<Duration>,
+    pub without_replica: Vec<String>,
+    pub without_cache: bool,
+    pub tool_less: bool,
+    pub boot: bool,
+    pub check: Vec<String>,
+    pub boot_timeout: Option<Duration>,
+    pub memory: Option<u64>,
+    pub secret: Vec<(String, PathBuf)>,
+    pub by: Option<String>,
+    pub approved_by: Option<String>,
+    pub owner: Option<String>,
+}
+
 /// A recovery to rehearse.
 enum Subject {
     Snapshot(Box<Snapshot>),
@@ -49,10 +73,17 @@ enum Subject {
 }
 
 /// Runs the drill. Notifications and `lifeboat status` treat each job separately.
-pub fn run(args: &RunArgs, context: &Context) -> CommandResult {
+impl Request {
+    /// True if nothing narrows the drill down.
+    fn is_of_all(&self) -> bool {
+        self.names.is_empty() && !self.fleet
+    }
+}
+
+pub fn run(request: &Request, context: &Context, show: Show) -> CommandResult {
     let choice = context.repository(None)?;
     let activity = Activity::of_repository("drill", &choice);
-    match drill(args, context, &choice) {
+    match drill(request, context, &choice, show) {
         Ok(drill) => {
             notifying::resolve(context, &activity, None);
             drill.rehearsals.iter().for_each(|one| record_and_notify(one, &drill.id, &activity, context));
@@ -66,18 +97,23 @@ pub fn run(args: &RunArgs, context: &Context) -> CommandResult {
     }
 }
 
-fn drill(args: &RunArgs, context: &Context, choice: &RepositoryChoice) -> Result<Drill, Failure> {
+fn drill(
+    request: &Request,
+    context: &Context,
+    choice: &RepositoryChoice,
+    show: Show,
+) -> Result<Drill, Failure> {
     context.interrupt()?;
     let (started, state_dir) = (context.clock.now(), context.state_dir()?);
     let repository = opening::able(context, None, Role::Restorer, "restoring files")?;
     let remembering = repository.remembering();
     let snapshot_list =
-        read_named(&remembering, if args.fleet || args.is_of_all() { &[] } else { &args.names })?;
+        read_named(&remembering, if request.fleet || request.is_of_all() { &[] } else { &request.names })?;
     let others = Others::read(context, &remembering, &snapshot_list)?;
-    let (subjects, missing) = subjects(args, context, &remembering, &others, snapshot_list)?;
+    let (subjects, missing) = subjects(request, context, &remembering, &others, snapshot_list)?;
     let time: String = format::utc(started).chars().filter(|c| !"-:".contains(*c)).collect();
     let id = format!("{time}-{}", hex::encode(&random_bytes::<4>()));
-    let (scratch, leftovers) = Scratch::create(&state_dir, &place(args, context), &id)?;
+    let (scratch, leftovers) = Scratch::create(&state_dir, &place(request, context), &id)?;
     for leftover in leftovers {
         let dir = escape::path(&leftover.dir);
         match leftover.removal.left.as_slice() {
@@ -86,16 +122,16 @@ fn drill(args: &RunArgs, context: &Context, choice: &RepositoryChoice) -> Result
         }
     }
     let elsewhere = of_other_machines(&subjects, &repository, context);
-    let rehearsed = rehearse(args, context, choice, (repository, subjects), &scratch.dir);
+    let rehearsed = rehearse(request, context, choice, (repository, subjects), &scratch.dir);
     let has_ended = rehearsed.as_ref().map_or(true, |(.., has_ended)| *has_ended);
     let removal = scratch.remove(has_ended);
     let (repository, mut rehearsals, _) = rehearsed?;
-    rehearsals.iter_mut().for_each(|one| set_objectives(one, args, context, (&repository, &others)));
+    rehearsals.iter_mut().for_each(|one| set_objectives(one, request, context, (&repository, &others)));
     rehearsals.extend(missing.into_iter().map(|(_, job)| job));
-    let ran_by = operator(args.by.as_ref());
+    let ran_by = operator(request.by.as_ref());
     let mut drill = Drill {
-        approved_by: args.approved_by.clone(),
-        scenario: scenario(args),
+        approved_by: request.approved_by.clone(),
+        scenario: scenario(request),
         rehearsals,
         elsewhere,
         removed: removal.verified,
@@ -103,8 +139,8 @@ fn drill(args: &RunArgs, context: &Context, choice: &RepositoryChoice) -> Result
         ran_by: ran_by.clone(),
         ..begun(id, started, &repository)
     };
-    drill.conclude(args.owner.as_ref().unwrap_or(&ran_by), context.clock.now());
-    keep(&mut drill, &repository, &state_dir, context)?;
+    drill.conclude(request.owner.as_ref().unwrap_or(&ran_by), context.clock.now());
+    keep(&mut drill, &repository, &state_dir, context, show)?;
     explain_predecessors(&drill.rehearsals, context);
     Ok(drill)
 }
@@ -139,24 +175,24 @@ fn explain_predecessors(rehearsals: &[Rehearsal], context: &Context) {
 }
 
 /// The directory to restore into: `--dir`, or else the temporary directory with the most free space.
-fn place(args: &RunArgs, context: &Context) -> PathBuf {
+fn place(request: &Request, context: &Context) -> PathBuf {
     let usual = [context.environment.path("TMPDIR").unwrap_or_else(|| "/tmp".into()), "/var/tmp".into()];
     let room = |dir: &PathBuf| free(dir).map_or(0, |free| free.bytes);
     let largest = usual.into_iter().max_by_key(room).unwrap_or_default();
-    let dir = args.dir.clone().unwrap_or(largest);
+    let dir = request.dir.clone().unwrap_or(largest);
     absolute(dir)
 }
 
 /// The snapshots and plans selected by the arguments, and the selected jobs that have no backup.
 fn subjects(
-    args: &RunArgs,
+    request: &Request,
     context: &Context,
     repository: &Repository,
     others: &Others,
     mut snapshot_list: SnapshotList,
 ) -> Result<(Vec<Subject>, Vec<Missing>), Failure> {
-    if !args.names.is_empty() {
-        follow_renames(context, repository, &mut snapshot_list, &args.names);
+    if !request.names.is_empty() {
+        follow_renames(context, repository, &mut snapshot_list, &request.names);
     }
     if let Some(damage) = snapshot_list.damage(|_| true) {
         context.skip(&damage);
@@ -169,12 +205,12 @@ fn subjects(
         let all: Vec<&Snapshot> =
             snapshot_list.snapshots.iter().filter(|other| series(other) == series(snapshot)).collect();
         let number = u64::from_le_bytes(random_bytes()) % all.len() as u64;
-        let chosen = if args.random { all[number as usize] } else { snapshot };
+        let chosen = if request.random { all[number as usize] } else { snapshot };
         Subject::Snapshot(Box::new(chosen.clone()))
     };
     let mut missing = undrilled(context, repository, &snapshot_list)?;
-    missing.retain(|job| args.is_of_all() || args.names.iter().any(|name| is_named(name, job)));
-    others.correct(&mut missing, args, now);
+    missing.retain(|job| request.is_of_all() || request.names.iter().any(|name| is_named(name, job)));
+    others.correct(&mut missing, request, now);
     for one in snapshot_list.unreadable.iter().filter(|one| snapshot_list.missing.contains(&one.id)) {
         let mut lost = Rehearsal { name: one.host.clone(), ..Rehearsal::default() };
         lost.find(
@@ -190,7 +226,7 @@ fn subjects(
         is_selected(name, one) && !(one.job.as_deref() == Some(name) && others.rests(one))
     };
     let mut subjects = Vec::new();
-    for name in &args.names {
+    for name in &request.names {
         if Path::new(name).is_file() {
             let (source, file) = read(Path::new(name), context)?;
             subjects.push(Subject::Plan(Box::new(file), source));
@@ -204,8 +240,8 @@ fn subjects(
                 .hint(format!("there are snapshots of {}", there.join(", "))));
         }
     }
-    let is_wanted = |one: &Snapshot| args.is_of_all() || args.fleet && others.covers(one);
-    let is_due = |one: &Snapshot| !others.rests(one) && !args.names.iter().any(|name| is_meant(name, one));
+    let is_wanted = |one: &Snapshot| request.is_of_all() || request.fleet && others.covers(one);
+    let is_due = |one: &Snapshot| !others.rests(one) && !request.names.iter().any(|name| is_meant(name, one));
     subjects.extend(newest.iter().filter(|one| is_wanted(one) && is_due(one)).map(|snapshot| own(snapshot)));
     if subjects.is_empty() && newest.is_empty() {
         Err(Failure::usage("there are no snapshots yet, so there is nothing to rehearse"))
@@ -217,15 +253,15 @@ fn subjects(
     }
 }
 
-fn scenario(args: &RunArgs) -> Vec<String> {
+fn scenario(request: &Request) -> Vec<String> {
     let mut scenario: Vec<String> =
-        args.without_replica.iter().map(|name| format!("the replica {name} is lost")).collect();
+        request.without_replica.iter().map(|name| format!("the replica {name} is lost")).collect();
     let told = [
-        (args.without_cache, "a new machine, without local index and state".to_owned()),
-        (args.tool_less, "no Lifeboat, but Python, age and zstd".to_owned()),
-        (args.boot, "the machine is started from its backup".to_owned()),
-        (args.random, "a snapshot chosen at random".to_owned()),
-        (args.sample.is_some(), format!("{}% of the files", args.sample.unwrap_or_default())),
+        (request.without_cache, "a new machine, without local index and state".to_owned()),
+        (request.tool_less, "no Lifeboat, but Python, age and zstd".to_owned()),
+        (request.boot, "the machine is started from its backup".to_owned()),
+        (request.random, "a snapshot chosen at random".to_owned()),
+        (request.sample.is_some(), format!("{}% of the files", request.sample.unwrap_or_default())),
     ];
     scenario.extend(told.into_iter().filter(|(is_so, _)| *is_so).map(|(_, what)| what));
     scenario
@@ -233,17 +269,17 @@ fn scenario(args: &RunArgs) -> Vec<String> {
 
 /// Reopens `own` for the simulated scenario: with fewer replicas, or without local cache and state.
 fn reduced(
-    args: &RunArgs,
+    request: &Request,
     context: &Context,
     choice: &RepositoryChoice,
     own: &Repository,
     scratch: &Path,
 ) -> Result<Repository, Failure> {
-    if args.without_replica.is_empty() && !args.without_cache {
+    if request.without_replica.is_empty() && !request.without_cache {
         return Ok(own.clone());
     }
     let mut left = choice.clone();
-    for name in &args.without_replica {
+    for name in &request.without_replica {
         let before = left.replicas.len();
         left.replicas.retain(|replica| replica.name != *name);
         if left.replicas.len() == before {
@@ -259,7 +295,7 @@ fn reduced(
         return Err(Failure::usage("without any replica there is nothing to restore from"));
     }
     let mut paths = LocalPaths { state: scratch.join("state"), ..context.local_paths()? };
-    if args.without_cache {
+    if request.without_cache {
         paths.cache = scratch.join("cache");
     }
     let (client, config) = opening::in_use(context, &left)?;
@@ -270,20 +306,20 @@ fn reduced(
 /// Rehearses every subject. Returns the repository to store the evidence in, the results, and whether all
 /// child processes have exited.
 fn rehearse(
-    args: &RunArgs,
+    request: &Request,
     context: &Context,
     choice: &RepositoryChoice,
     (repository, subjects): (Repository, Vec<Subject>),
     scratch: &Path,
 ) -> Result<(Repository, Vec<Rehearsal>, bool), Failure> {
     let begun = Instant::now();
-    let used = reduced(args, context, choice, &repository, scratch)?;
+    let used = reduced(request, context, choice, &repository, scratch)?;
     let indexed: IndexedRepository = used.load_for_reading(Purpose::Other)?;
     let opening_seconds = begun.elapsed().as_secs_f64();
-    let people = People::new(context.output, args.secret.clone());
+    let people = People::new(context.output, request.secret.clone());
     let (progress, host) = (context.output.progress(), choosing::host(context));
     let seed = u64::from_le_bytes(random_bytes());
-    let sample = args.sample.map(|percent| Sample { per_million: (percent * 1e4) as u32, seed });
+    let sample = request.sample.map(|percent| Sample { per_million: (percent * 1e4) as u32, seed });
     let rehearsing = rescue::context::Context {
         indexed: &indexed,
         scratch,
@@ -295,20 +331,20 @@ fn rehearse(
         clock: context.clock,
         host: &host,
     };
-    let (mut rehearsals, has_ended) = if args.tool_less {
+    let (mut rehearsals, has_ended) = if request.tool_less {
         without_tool(&rehearsing, context, choice, &subjects).map(|rehearsals| (rehearsals, true))
-    } else if args.boot {
+    } else if request.boot {
         let snapshots = subjects.iter().map(|subject| match subject {
             Subject::Snapshot(snapshot) => Ok(snapshot.as_ref()),
             Subject::Plan(..) => Err(Failure::usage("--boot needs a host or a job, not a plan")),
         });
         let snapshots: Vec<&Snapshot> = snapshots.collect::<Result<_, _>>()?;
-        boot::rehearse(args, &rehearsing, context, &snapshots).map(|rehearsals| (rehearsals, true))
+        boot::rehearse(request, &rehearsing, context, &snapshots).map(|rehearsals| (rehearsals, true))
     } else {
         with_plans(&rehearsing, context, &subjects)
     }?;
     progress.finish();
-    for rehearsal in rehearsals.iter_mut().filter(|_| !args.tool_less) {
+    for rehearsal in rehearsals.iter_mut().filter(|_| !request.tool_less) {
         rehearsal.machine_seconds += opening_seconds;
         rehearsal.rto_seconds += opening_seconds;
     }
@@ -318,7 +354,7 @@ fn rehearse(
 /// Sets the limits of `rehearsal`: the options, or else the objectives of the job on its own host.
 fn set_objectives(
     rehearsal: &mut Rehearsal,
-    args: &RunArgs,
+    request: &Request,
     context: &Context,
     (repository, others): (&Repository, &Others),
 ) {
@@ -327,12 +363,12 @@ fn set_objectives(
             // A host of an earlier release has stated nothing, but may have published its configuration.
             let published =
                 || published::rpo(repository, &rehearsal.snapshots.first()?.host, rehearsal.job.as_deref()?);
-            Objectives { rpo: wanted.rpo.or_else(published).filter(|_| !rests && !args.random), ..wanted }
+            Objectives { rpo: wanted.rpo.or_else(published).filter(|_| !rests && !request.random), ..wanted }
         }
         None => objectives(context, rehearsal.job.as_deref()),
     };
-    rehearsal.rpo_wanted_seconds = args.rpo.or(wanted.rpo).map(|wanted| wanted.as_secs());
-    rehearsal.rto_wanted_seconds = args.rto.or(wanted.rto).map(|wanted| wanted.as_secs());
+    rehearsal.rpo_wanted_seconds = request.rpo.or(wanted.rpo).map(|wanted| wanted.as_secs());
+    rehearsal.rto_wanted_seconds = request.rto.or(wanted.rto).map(|wanted| wanted.as_secs());
 }
 
 fn with_plans(
