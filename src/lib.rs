@@ -19,6 +19,7 @@ pub mod runbook;
 pub mod schedule;
 pub mod schema;
 pub mod settings;
+pub mod setup;
 pub mod system;
 pub mod timers;
 pub mod web;

@@ -22,6 +22,7 @@ pub mod output;
 pub mod plan_file;
 pub mod published;
 pub mod replicas;
+pub mod restic;
 pub mod scratch;
 pub mod secrets;
 pub mod stranger;

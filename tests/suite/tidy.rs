@@ -32,6 +32,7 @@ const FLOORS: &[&[&str]] = &[
     &["kit"],
     &["oversight"],
     &["job", "recovery", "timers"],
+    &["setup"],
     &["cli"],
 ];
 

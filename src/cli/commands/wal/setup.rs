@@ -1,7 +1,5 @@
 //! `lifeboat wal setup`: prints or sets what a server needs to archive its log, and proves that it does.
 
-mod files;
-
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -17,13 +15,13 @@ use crate::database::cluster::archiver::{Archiving, FOREIGN, POSITION, statement
 use crate::database::cluster::home::Home;
 use crate::job::databases;
 use crate::repo::open::Repository;
-use crate::repo::snapshot::attachment::ContributeError;
 use crate::repo::wal::local::system_of;
 use crate::repo::wal::log::{end_of, is_stored};
 use crate::repo::wal::name::Lsn;
 use crate::settings::database::DatabaseSettings;
 use crate::settings::model::JobSettings;
 use crate::settings::values::parse_duration;
+use crate::setup::archiver::{self, failed};
 use crate::text::escape;
 
 const RELOAD: &str = "SELECT pg_reload_conf();";
@@ -107,10 +105,6 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     Ok(if is_done { Outcome::Done } else { Outcome::Told(ErrorKind::Waiting) })
 }
 
-fn failed(error: ContributeError) -> Failure {
-    Failure::of(ErrorKind::Failed, &error)
-}
-
 fn set_up<'a>(
     args: &Args,
     (name, job): (&'a str, &JobSettings),
@@ -130,7 +124,7 @@ fn set_up<'a>(
     }
     let home = args.apply.then(|| home(&source, &archiving)).transpose()?;
     if let Some(home) = &home {
-        files::install(home, &source, &repository, job, context)?;
+        archiver::install(home, &source, &repository, job, context)?;
         source.sql(&(statements.concat() + RELOAD)).map_err(failed)?;
     }
     let (state, segment) = match () {

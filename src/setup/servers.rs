@@ -5,15 +5,20 @@ use std::path::{Path, PathBuf};
 
 use crate::app::context::Context;
 use crate::app::exit::Failure;
-use crate::cli::commands::setup::Args;
 use crate::database::running::{Running, servers};
+use crate::setup::Request;
 use crate::text::escape;
 
 /// A server here is somebody's experiment, unless a source contains it.
 const TEMPORARY: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
 
 /// The tables of the job `job` for the servers that the user wants dumped.
-pub fn offer(args: &Args, job: &str, sources: &[PathBuf], context: &Context) -> Result<String, Failure> {
+pub fn offer(
+    request: &Request,
+    job: &str,
+    sources: &[PathBuf],
+    context: &Context,
+) -> Result<String, Failure> {
     let matters = |running: &Running| {
         let Some(directory) = &running.directory else { return true };
         sources.iter().any(|source| directory.starts_with(source))
@@ -26,9 +31,9 @@ pub fn offer(args: &Args, job: &str, sources: &[PathBuf], context: &Context) -> 
             context.output.warning(&format!(
                 "{what} does not answer without a password, so it is not dumped; add it by hand: `lifeboat man databases`"
             ));
-        } else if args.yes && !args.dump_databases {
+        } else if request.yes && !request.dump_databases {
             context.output.warning(&format!("{what} is not dumped; --dump-databases adds it to a new configuration, or see `lifeboat man databases`"));
-        } else if args.dump_databases || is_wanted(&what, context)? {
+        } else if request.dump_databases || is_wanted(&what, context)? {
             let engine = running.engine.name();
             names.push(engine);
             let name = match names.iter().filter(|name| **name == engine).count() {

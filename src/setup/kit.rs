@@ -8,26 +8,30 @@ use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::app::opening;
 use crate::app::secrets::OtherKeys;
-use crate::cli::commands::setup::Args;
-use crate::cli::commands::setup::answers::Answers;
-use crate::cli::commands::setup::work::{OwnKey, Step, Work};
 use crate::kit::{self, Archive, Note};
 use crate::repo::open::stores::Expect;
 use crate::settings::model::JobSettings;
+use crate::setup::Request;
+use crate::setup::answers::Answers;
+use crate::setup::work::{OwnKey, Step, Work};
 use crate::sys::file::{absolute, atomic_write, create_private_dir};
 use crate::text::escape;
 
 /// The step that creates the kit; `None` if the last kit is valid, up to date and matches the options.
-pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Result<Option<Step>, Failure> {
-    if args.no_kit {
+pub fn missing(
+    request: &Request,
+    answers: Option<&Answers>,
+    context: &Context,
+) -> Result<Option<Step>, Failure> {
+    if request.no_kit {
         return Ok(None);
     }
-    let (key, new) = (&args.key, &args.key.passphrase);
+    let (key, new) = (&request.key, &request.key.passphrase);
     let has_new =
         new.new_passphrase || new.new_passphrase_file.is_some() || new.new_passphrase_command.is_some();
-    let last = if answers.is_none() { last(args, context) } else { None };
+    let last = if answers.is_none() { last(request, context) } else { None };
     let mut words: Vec<OsString> = ["kit", "create"].map(Into::into).to_vec();
-    let path = match args.kit.as_ref().or(last.as_ref().map(|(note, _)| &note.archive)) {
+    let path = match request.kit.as_ref().or(last.as_ref().map(|(note, _)| &note.archive)) {
         Some(path) => Some(path.clone()),
         None => place_apart(answers, context)?,
     };
@@ -45,7 +49,7 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
                 .map(|_| Step { what: "renew the kit".into(), work: Work::Kit(words) }));
         }
     }
-    if let Some(path) = args.kit.as_ref().filter(|path| is_in_source(&absolute(path), answers, context)) {
+    if let Some(path) = request.kit.as_ref().filter(|path| is_in_source(&absolute(path), answers, context)) {
         context.output.warning(&format!(
             "{} is inside a source: move the kit away, or it is backed up",
             escape::path(path)
@@ -99,14 +103,14 @@ fn is_in_source(path: &Path, answers: Option<&Answers>, context: &Context) -> bo
 }
 
 /// This machine's last kit, if it still exists and `--kit` does not name another file.
-fn last(args: &Args, context: &Context) -> Option<(Note, Archive)> {
+fn last(request: &Request, context: &Context) -> Option<(Note, Archive)> {
     let choice = context.other_repository(&Note::read(context)?.repository, &OtherKeys::default()).ok()?;
     if let Ok(client) = opening::store(context, &choice, Expect::Repository) {
         kit::look_for_key(context, &client);
     }
     let note = Note::read(context)?;
     let archive = Archive::read(&note.archive).ok()??;
-    args.kit.as_ref().is_none_or(|path| absolute(path) == note.archive).then_some((note, archive))
+    request.kit.as_ref().is_none_or(|path| absolute(path) == note.archive).then_some((note, archive))
 }
 
 /// Whether this machine opens the repository with a passphrase, which can open the kit too.

@@ -12,7 +12,6 @@ use crate::app::exit::Failure;
 use crate::app::opening;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::cli::commands::wal::setup::failed;
 use crate::database::client::Source;
 use crate::database::cluster::archiver::{ADDRESSES, DIRECTORY, KEY, address, address_line};
 use crate::database::cluster::home::{Home, NEW};
@@ -20,6 +19,7 @@ use crate::database::cluster::layout::Layout;
 use crate::repo::keys::slots::contents::Contents;
 use crate::repo::keys::slots::{NewSlot, create_unlocked};
 use crate::repo::open::Repository;
+use crate::repo::snapshot::attachment::ContributeError;
 use crate::repo::wal::authors::objection_to_key;
 use crate::settings::environment;
 use crate::settings::model::JobSettings;
@@ -224,4 +224,8 @@ fn script(program: &str, has_credentials: bool, context: &Context) -> String {
         "{program} wal push --config {own}/{ADDRESSES} --repo archive --key {own}/{KEY} \\\n  \
          --state-dir {own}/pgsql_tmp --cache-dir {own}/pgsql_tmp \"$@\"\n"
     )
+}
+
+pub fn failed(error: ContributeError) -> Failure {
+    Failure::of(ErrorKind::Failed, &error)
 }

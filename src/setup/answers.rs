@@ -9,15 +9,15 @@ use crate::app::exit::Failure;
 use crate::app::joining::Invitation;
 use crate::app::secrets;
 use crate::base::role::Role;
-use crate::cli::commands::setup::join::{self, Rights};
-use crate::cli::commands::setup::person::{Person, Recipients};
-use crate::cli::commands::setup::restic::Restic;
-use crate::cli::commands::setup::work::OwnKey;
-use crate::cli::commands::setup::{Args, bucket, machine, rules, servers};
 use crate::schedule::calendar::{Calendar, EXPECTED};
 use crate::settings::HOOK_FILE;
 use crate::settings::model::{JobSettings, Settings};
 use crate::settings::retention::RetentionSettings;
+use crate::setup::join::{self, Rights};
+use crate::setup::person::{Person, Recipients};
+use crate::setup::restic::Restic;
+use crate::setup::work::OwnKey;
+use crate::setup::{Request, bucket, machine, rules, servers};
 use crate::store::{check_url, directory_of};
 use crate::sys::file::absolute;
 use crate::text::escape;
@@ -50,22 +50,22 @@ pub struct Answers {
 impl Answers {
     /// Asks for everything that is not given as an option; with --yes, uses the defaults.
     pub fn ask(
-        args: &Args,
+        request: &Request,
         invitation: Option<&Invitation>,
         restic: Option<&Restic>,
         path: &Path,
         context: &Context,
     ) -> Result<Self, Failure> {
-        let person = Person { is_absent: args.yes, context };
-        let is_named = args.whole_machine || !args.sources.is_empty();
+        let person = Person { is_absent: request.yes, context };
+        let is_named = request.whole_machine || !request.sources.is_empty();
         let habits = restic.map(|restic| restic.habits(is_named, context)).transpose()?.unwrap_or_default();
         let (mut excludes, retention) =
-            (rules::checked(&args.excludes, context)?, rules::retention_line(&args.retention)?);
+            (rules::checked(&request.excludes, context)?, rules::retention_line(&request.retention)?);
         // Repeating a pattern would undo the exceptions that follow it.
         excludes.exclude.retain(|pattern| pattern.starts_with('!') || !habits.excludes.contains(pattern));
         excludes.exclude.splice(..0, habits.excludes);
-        let sources = match args.sources.as_slice() {
-            _ if args.whole_machine => None,
+        let sources = match request.sources.as_slice() {
+            _ if request.whole_machine => None,
             [] if restic.is_some() => Some(habits.sources),
             [] => {
                 let offer =
@@ -92,19 +92,19 @@ impl Answers {
         let sources = sources.map_or_else(|| machine::job(&url, &mut excludes, context), Ok)?;
         let question = "Who is notified of failures: a mail address, the URL of a webhook or ping, or nobody";
         let mut recipients = person.ask(
-            args.tell.as_deref().or(invitation.map(|_| "nobody")),
+            request.tell.as_deref().or(invitation.map(|_| "nobody")),
             question,
             "nobody",
             Recipients::parse,
         )?;
         if let Recipients::Mail { server, .. } = &mut recipients {
-            let (given, question) = (args.mail_server.as_deref(), "The mail server, as HOST:PORT");
+            let (given, question) = (request.mail_server.as_deref(), "The mail server, as HOST:PORT");
             *server = person.ask(given, question, "localhost:25", |typed| Ok(typed.to_owned()))?;
         }
         if let Recipients::Hook { url, kind } = &mut recipients {
-            *kind = person.hook_type(url, args.tell_as.as_deref())?;
+            *kind = person.hook_type(url, request.tell_as.as_deref())?;
         }
-        let schedule = person.ask(args.schedule.as_deref(), "When", USUAL_SCHEDULE, |typed| {
+        let schedule = person.ask(request.schedule.as_deref(), "When", USUAL_SCHEDULE, |typed| {
             if typed != NEVER {
                 Calendar::parse(typed).map_err(|why| Failure::usage(format!("{why}; write {EXPECTED}")))?;
             }
@@ -132,14 +132,17 @@ impl Answers {
             if is_machine { "system = true\n" } else { "" }.to_owned() + &rules::exclude_lines(&excludes);
         if rights.role >= Role::Maintainer {
             rules += &retention;
-        } else if args.retention != RetentionSettings::default() {
+        } else if request.retention != RetentionSettings::default() {
             return Err(Failure::usage("a writer's key cannot forget snapshots").hint(
                 "set the retention on the machine that maintains the repository; see lifeboat-fleet(7)",
             ));
         }
         let joined = invitation.map(Invitation::settings).unwrap_or_default();
-        let args = &Args { dump_databases: args.dump_databases || is_machine && args.yes, ..args.clone() };
-        let databases = servers::offer(args, "files", &sources, context)?;
+        let request = &Request {
+            dump_databases: request.dump_databases || is_machine && request.yes,
+            ..request.clone()
+        };
+        let databases = servers::offer(request, "files", &sources, context)?;
         let path = path.to_owned();
         Ok(Self { path, url, key, rights, joined, sources, rules, recipients, schedule, databases })
     }
@@ -240,17 +243,17 @@ pub fn source_beside<'a>(url: &str, mut sources: impl Iterator<Item = &'a PathBu
 }
 
 /// The webhook's secret file and its new contents, if the file is missing and --tell gives a URL.
-pub fn replacement_hook(args: &Args, settings: &Settings) -> Option<(PathBuf, String)> {
-    let Ok(Recipients::Hook { url, .. }) = Recipients::parse(args.tell.as_ref()?) else { return None };
+pub fn replacement_hook(request: &Request, settings: &Settings) -> Option<(PathBuf, String)> {
+    let Ok(Recipients::Hook { url, .. }) = Recipients::parse(request.tell.as_ref()?) else { return None };
     let (_, file) = settings.lost_secrets().into_iter().find(|(_, file)| file.ends_with(HOOK_FILE))?;
     Some((file, url))
 }
 
 /// Refuses options that differ from the existing configuration at `path`, instead of ignoring them.
-pub fn refuse_changes(args: &Args, path: &Path, context: &Context) -> Result<(), Failure> {
+pub fn refuse_changes(request: &Request, path: &Path, context: &Context) -> Result<(), Failure> {
     let settings = context.settings()?;
     let jobs = || settings.job.values();
-    let sources = checked(&args.sources, context)?;
+    let sources = checked(&request.sources, context)?;
     // `LINK` and `LINK/` are equal as paths, but only the second saves what the link leads to.
     let has_source = |source: &PathBuf| {
         jobs()
@@ -270,19 +273,19 @@ pub fn refuse_changes(args: &Args, path: &Path, context: &Context) -> Result<(),
     };
     let tells = |whom: &String| {
         whom == "nobody" && settings.channel.is_empty()
-            || replacement_hook(args, settings).is_some()
+            || replacement_hook(request, settings).is_some()
             || settings.contact.values().any(|contact| contact.email.as_ref() == Some(whom))
             || secrets::read_file(&path.with_file_name(HOOK_FILE), "secret")
                 .is_ok_and(|url| url.expose().trim() == whom)
     };
     let mentions = |word: &String| crate::settings::read(path).is_ok_and(|text| text.contains(word));
     let runs = |when: &String| when == NEVER || jobs().any(|job| job.schedule.as_ref() == Some(when));
-    let excludes = rules::checked(&args.excludes, context)?;
+    let excludes = rules::checked(&request.excludes, context)?;
     let options = [
         ("PATH", sources.iter().all(has_source)),
-        ("--whole-machine", !args.whole_machine || jobs().any(JobSettings::is_whole_machine)),
+        ("--whole-machine", !request.whole_machine || jobs().any(JobSettings::is_whole_machine)),
         ("--repo", context.global.repo.as_ref().is_none_or(has_repository)),
-        ("--tell", args.tell.as_ref().is_none_or(tells)),
+        ("--tell", request.tell.as_ref().is_none_or(tells)),
         (
             "--exclude",
             rules::exclude_lines(&excludes).is_empty()
@@ -290,12 +293,12 @@ pub fn refuse_changes(args: &Args, path: &Path, context: &Context) -> Result<(),
         ),
         (
             "--keep-…",
-            args.retention == RetentionSettings::default()
-                || jobs().any(|job| job.retention == args.retention),
+            request.retention == RetentionSettings::default()
+                || jobs().any(|job| job.retention == request.retention),
         ),
-        ("--tell-as", args.tell_as.as_ref().is_none_or(|kind| mentions(&quoted(kind)))),
-        ("--mail-server", args.mail_server.as_ref().is_none_or(mentions)),
-        ("--schedule", args.schedule.as_ref().is_none_or(runs)),
+        ("--tell-as", request.tell_as.as_ref().is_none_or(|kind| mentions(&quoted(kind)))),
+        ("--mail-server", request.mail_server.as_ref().is_none_or(mentions)),
+        ("--schedule", request.schedule.as_ref().is_none_or(runs)),
     ];
     let Some((option, _)) = options.iter().find(|(_, is_same)| !is_same) else { return Ok(()) };
     let hook = path.with_file_name(HOOK_FILE);

@@ -12,11 +12,11 @@ use zeroize::Zeroizing;
 use crate::app::choosing::own_host;
 use crate::app::context::Context;
 use crate::app::exit::Failure;
-use crate::cli::commands::import::restic as import;
-use crate::cli::commands::setup::Args;
-use crate::cli::commands::setup::work::{Step, Work};
+use crate::app::restic as import;
 use crate::filter::check_pattern;
 use crate::remake::import::restic::listing::{Listing, Original};
+use crate::setup::Request;
+use crate::setup::work::{Step, Work};
 use crate::store::directory_of;
 use crate::sys::file::{absolute, read_text};
 use crate::text::{escape, format};
@@ -44,15 +44,15 @@ pub struct Habits {
 
 impl Restic {
     /// Opens the repository of `--from-restic`, or that of an import which an earlier run has not finished.
-    pub fn open(args: &Args, context: &Context) -> Result<Option<Self>, Failure> {
+    pub fn open(request: &Request, context: &Context) -> Result<Option<Self>, Failure> {
         let note = context.state_dir()?.join(UNFINISHED);
-        let Some(from) = args.from_restic.clone().or_else(|| read_text(&note, 1 << 16).ok()) else {
+        let Some(from) = request.from_restic.clone().or_else(|| read_text(&note, 1 << 16).ok()) else {
             return Ok(None);
         };
-        let given = import::Args {
+        let given = import::Request {
             from: Some(from),
-            password_file: args.restic_password_file.clone(),
-            ..import::Args::default()
+            password_file: request.restic_password_file.clone(),
+            ..import::Request::default()
         };
         let open = || {
             let (url, locked) = import::find(&given, context)?;
@@ -63,7 +63,7 @@ impl Restic {
                 .map_or(url, |directory| absolute(directory).to_string_lossy().into_owned());
             Ok(Some(Self { url, password, listing }))
         };
-        open().map_err(|failure: Failure| match args.from_restic {
+        open().map_err(|failure: Failure| match request.from_restic {
             Some(_) => failure,
             None => failure
                 .also_hint(&format!("to give up the unfinished import, delete {}", escape::path(&note))),

@@ -12,18 +12,18 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
 use crate::bootstrap::destination;
-use crate::cli::commands::setup::answers::{Answers, MARK, NEVER, replacement_hook};
-use crate::cli::commands::setup::call::call;
-use crate::cli::commands::setup::key::recipient;
-use crate::cli::commands::setup::restic::{self, Restic};
-use crate::cli::commands::setup::work::{OwnKey, Step, Work};
-use crate::cli::commands::setup::{Args, bucket, compare, expect_secrets, join, key, kit, replacement};
 use crate::crypto::x25519::Identity;
 use crate::health::record::Records;
 use crate::oversight::stating::has_key;
 use crate::repo::config::ConfigError;
 use crate::repo::config::site::{Site, recognise};
 use crate::settings::repository::RepositorySettings;
+use crate::setup::answers::{Answers, MARK, NEVER, replacement_hook};
+use crate::setup::call::call;
+use crate::setup::key::{self, recipient};
+use crate::setup::restic::{self, Restic};
+use crate::setup::work::{OwnKey, Step, Work};
+use crate::setup::{Request, bucket, compare, expect_secrets, join, kit, replacement};
 use crate::sys::child::Ending;
 use crate::sys::command::Input;
 use crate::sys::file::remove_if_present;
@@ -41,7 +41,7 @@ const IN_PART: [i32; 2] = [3, 6];
 
 /// All missing steps, in order. `context` has the existing configuration, or an empty one.
 pub fn missing(
-    args: &Args,
+    request: &Request,
     answers: Option<&Answers>,
     restic: Option<&Restic>,
     context: &Context,
@@ -52,7 +52,7 @@ pub fn missing(
     let is_new = |job: &&String| records.load("backup", job).is_none_or(|record| record.done.is_none());
     let mut steps = match answers {
         // The repository is somebody else's, and the key comes with the file.
-        _ if args.join.is_some() => Vec::new(),
+        _ if request.join.is_some() => Vec::new(),
         Some(answers) => repository_steps(&answers.url, Some(&answers.key), context)?,
         None => {
             // Create repositories only before the first backup. Later, a missing repository was lost or is
@@ -67,13 +67,13 @@ pub fn missing(
             [key::missing(&new, context)?, steps].concat()
         }
     };
-    let mut kit = if args.join.is_some() { None } else { kit::missing(args, answers, context)? };
+    let mut kit = if request.join.is_some() { None } else { kit::missing(request, answers, context)? };
     let mut compares = !compare::is_done(&state) && (answers.is_some() || !settings.job.is_empty());
     let is_weak = || {
         answers.map_or_else(|| join::cannot_restore(context), |answers| answers.rights.role < Role::Restorer)
     };
-    if args.join.is_some() || (compares || kit.is_some()) && is_weak() {
-        if args.kit.is_some() {
+    if request.join.is_some() || (compares || kit.is_some()) && is_weak() {
+        if request.kit.is_some() {
             return Err(Failure::new(
                 ErrorKind::Key,
                 "a kit needs a restorer's key, and this machine has none",
@@ -89,7 +89,7 @@ pub fn missing(
             answers.hook().into_iter().chain([(answers.path.clone(), answers.configuration())]).collect();
         add(format!("write {}", escape::path(&answers.path)), Work::Files(files));
     }
-    let hook = replacement_hook(args, settings);
+    let hook = replacement_hook(request, settings);
     let is_untested = hook.is_some() || !state.join(FIRST_MESSAGE).exists();
     if let Some(hook) = hook {
         add(format!("write {}", escape::path(&hook.0)), Work::Files(vec![hook]));
@@ -107,7 +107,7 @@ pub fn missing(
     let is_scheduled = match answers {
         Some(answers) => answers.is_scheduled(),
         None => {
-            args.schedule.as_deref() != Some(NEVER)
+            request.schedule.as_deref() != Some(NEVER)
                 && settings.job.values().any(|job| job.schedule.is_some())
                 && !timers::is_installed(context)?
         }
@@ -128,8 +128,9 @@ pub fn missing(
         add("send a test message".into(), Work::Message);
     }
     steps.extend(kit);
-    let is_untried =
-        state.join(UNTRIED).exists() && args.schedule.as_deref() != Some(NEVER) && timers::has_any(context);
+    let is_untried = state.join(UNTRIED).exists()
+        && request.schedule.as_deref() != Some(NEVER)
+        && timers::has_any(context);
     if is_scheduled || is_untried {
         steps
             .push(Step { what: "run the scheduled backups as the scheduler will".into(), work: Work::Trial });

@@ -9,9 +9,9 @@ use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::base::role::Role;
 use crate::browse::diff::{Change, ChangeKind, DiffOptions, diff_snapshots};
-use crate::cli::commands::setup::join;
-use crate::cli::commands::setup::restic::{listed, paths};
 use crate::remake::import::restic::listing::Original;
+use crate::setup::join;
+use crate::setup::restic::{listed, paths};
 
 /// Warns of the paths of `recent` that no job has. Returns whether there are none.
 pub fn has_sources(recent: &[&Original], context: &Context) -> Result<bool, Failure> {

@@ -16,8 +16,6 @@ use crate::base::role::Role;
 use crate::base::saved;
 use crate::base::secret::SecretText;
 use crate::bootstrap::destination;
-use crate::cli::commands::setup::answers::quoted;
-use crate::cli::commands::setup::work::{OwnKey, Step, Work};
 use crate::crypto::x25519::Identity;
 use crate::kit;
 use crate::repo::keys::certificate::ANY_HOST;
@@ -26,6 +24,8 @@ use crate::runbook::library;
 use crate::settings::global::GlobalArgs;
 use crate::settings::model::Settings;
 use crate::settings::repository::RepositorySettings;
+use crate::setup::answers::quoted;
+use crate::setup::work::{OwnKey, Step, Work};
 use crate::sys::file::{atomic_write, create_private, create_private_dir, read_bounded};
 use crate::text::escape;
 
