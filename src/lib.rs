@@ -15,6 +15,7 @@ pub mod plan;
 pub mod portal;
 pub mod recovery;
 pub mod rescue;
+pub mod retention;
 pub mod runbook;
 pub mod schedule;
 pub mod schema;

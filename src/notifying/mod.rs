@@ -4,6 +4,7 @@
 //! be delivered stays in the outbox, and the next command, `notify flush` or `watch` tries again.
 
 mod activity;
+pub mod announce;
 mod configured;
 pub mod people;
 

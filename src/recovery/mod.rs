@@ -4,3 +4,4 @@ pub mod drill;
 pub mod finish;
 pub mod rescue;
 pub mod server;
+pub mod services;

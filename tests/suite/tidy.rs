@@ -31,7 +31,7 @@ const FLOORS: &[&[&str]] = &[
     &["bootstrap", "notifying"],
     &["kit"],
     &["oversight"],
-    &["job", "recovery", "timers"],
+    &["job", "recovery", "retention", "timers"],
     &["setup"],
     &["cli"],
 ];

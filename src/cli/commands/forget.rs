@@ -1,30 +1,19 @@
 //! `lifeboat forget`: decides which snapshots are no longer needed.
 
-mod fleet;
-mod plan;
-mod skipped;
-
-use std::collections::HashSet;
 use std::time::Duration;
 
 use serde::Serialize;
 
 use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::{opening, replicas};
+use crate::app::exit::{CommandResult, Outcome};
+use crate::app::replicas;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
-use crate::base::role::Role;
 use crate::base::time::Timestamp;
-use crate::cli::commands::forget::plan::{GroupPlan, Plan, Wanted, plan, wanted};
 use crate::cli::commands::prune;
 use crate::notifying::{self, Activity};
-use crate::oversight::health;
-use crate::repo::census::protections;
-use crate::repo::open::Repository;
-use crate::repo::validity::forget::decide;
-use crate::repo::validity::visible::Visibility;
-use crate::settings::model::JobSettings;
+use crate::retention::plan::{GroupPlan, Wanted, wanted};
+use crate::retention::{Request, forget};
 use crate::settings::retention::RetentionSettings;
 use crate::settings::values::{parse_duration, parse_host};
 use crate::text::format;
@@ -104,10 +93,14 @@ fn parse_simulation(text: &str) -> Result<Duration, String> {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
+    let args = &request!(args => Request {
+        names, host, fleet, force, imported, simulate, dry_run, prune, policy
+    });
+    let show = |groups: &[GroupPlan], count| show(context, groups, count, args);
     let wanted = wanted(args, context);
     let job = if let Ok(Wanted::Jobs(jobs)) = &wanted { jobs.first().map(|(_, job)| *job) } else { None };
     let (repository, forgotten, is_complete) =
-        wanted.and_then(|wanted| forget(args, context, &wanted, job)).inspect_err(|failure| {
+        wanted.and_then(|wanted| forget(args, context, &wanted, job, show)).inspect_err(|failure| {
             // Report the prune that would have followed as failed too.
             if args.prune
                 && args.acts()
@@ -133,59 +126,6 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     })
 }
 
-impl Args {
-    fn follows_configuration(&self) -> bool {
-        self.host.is_empty() && self.policy.policy().is_empty()
-    }
-
-    fn covers_fleet(&self) -> bool {
-        (self.fleet || self.names.is_empty()) && self.policy.policy().is_empty()
-    }
-
-    fn acts(&self) -> bool {
-        !self.dry_run && self.simulate.is_none()
-    }
-}
-
-/// Returns the repository, the snapshots to forget, and false if a job needs `retention_hosts` or has clones.
-fn forget(
-    args: &Args,
-    context: &Context,
-    wanted: &Wanted<'_>,
-    job: Option<&JobSettings>,
-) -> Result<(Repository, Vec<SnapshotId>, bool), Failure> {
-    let repository = opening::changing(context, job, Role::Maintainer, "forgetting snapshots")?.remembering();
-    let (client, keyring) = (repository.client(), repository.keyring());
-    let now = context.clock.now();
-    let visibility = Visibility::read(client, keyring)?;
-    let protected: HashSet<_> = protections::in_force(&repository, &visibility, now).into_keys().collect();
-    let Plan { groups, skipped, others } = plan(args, wanted, &repository, &protected, now, context)?;
-    let forgotten: Vec<_> = groups.iter().flat_map(GroupPlan::forgotten).collect();
-    if args.acts() && !forgotten.is_empty() {
-        decide(client, keyring, visibility.decisions.forget(&forgotten), now)?;
-        // Refresh the local records, or `status` would show stale data.
-        health::learn_or_warn(context, &repository, &context.repository(job)?.title());
-    }
-    show(context, &groups, forgotten.len(), args)?;
-    if matches!(wanted, Wanted::Everything) && groups.iter().any(|plan| plan.group.job.is_none()) {
-        context
-            .output
-            .note("snapshots without a job are grouped by host and sources; each group has its own count");
-    }
-    let mut is_complete =
-        matches!(wanted, Wanted::Snapshots) || skipped::report_clones(&groups, job, args.acts(), context)?;
-    if let Wanted::Jobs(jobs) = wanted
-        && args.follows_configuration()
-    {
-        for job in jobs {
-            is_complete &= skipped::report(*job, &groups, &skipped, args.acts(), context)?;
-        }
-        let told = skipped.iter().filter_map(|group| group.job.as_deref()).collect();
-        others.iter().for_each(|others| others.name_uncovered(&told, context));
-    }
-    Ok((repository, forgotten, is_complete))
-}
-
 #[derive(Serialize)]
 struct GroupDocument<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -205,7 +145,7 @@ struct Line<'a> {
     why: &'a str,
 }
 
-pub fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &Args) -> CommandResult {
+pub fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &Request) -> CommandResult {
     let (output, is_dry_run) = (&context.output, !args.acts());
     if output.json {
         let groups: Vec<_> = plans.iter().map(document).collect();

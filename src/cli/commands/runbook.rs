@@ -1,6 +1,5 @@
 //! `lifeboat runbook`: runs recoveries step by step, with human approvals and signed evidence.
 
-mod announce;
 mod answer;
 mod archive;
 pub(super) mod begin;
@@ -11,7 +10,6 @@ mod link;
 mod prepare;
 mod report;
 mod resume;
-pub mod services;
 mod status;
 pub mod view;
 

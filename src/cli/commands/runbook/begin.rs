@@ -12,16 +12,16 @@ use crate::app::operator::operator;
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Interrupt;
 use crate::base::time::Clock as _;
-use crate::cli::commands::runbook::announce::{self, Announcer};
 use crate::cli::commands::runbook::archive::{
     ExecutionArgs, archive_of_run, claim, passed_over_here, remember_repository,
 };
 use crate::cli::commands::runbook::library::{DirArgs, dir};
 use crate::cli::commands::runbook::prepare::{dry_run, inputs};
-use crate::cli::commands::runbook::services::CliServices;
 use crate::cli::commands::runbook::view::{View, listen, waiting_lines};
 use crate::cli::values::{Words, one_of};
 use crate::notifying;
+use crate::notifying::announce::{self, Announcer};
+use crate::recovery::services::CliServices;
 use crate::repo::objects::evidence::EvidenceError;
 use crate::runbook::engine::{Context as RunContext, Reached, execute};
 use crate::runbook::error::RunbookError;

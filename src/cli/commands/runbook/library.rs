@@ -10,6 +10,7 @@ use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::cli::values::{Words, one_of};
 use crate::notifying::people::people;
+use crate::recovery::services;
 use crate::runbook::error::RunbookError;
 use crate::runbook::model::Runbook;
 use crate::runbook::runs::Runs;
@@ -107,7 +108,7 @@ fn chosen(names: &[String], dir: &Path) -> Result<Vec<(String, PathBuf)>, Failur
 fn known(dir: &Path, context: &Context) -> lint::Context {
     let jobs = context.settings().ok().filter(|settings| !settings.job.is_empty());
     let jobs = jobs.map(|settings| settings.job.keys().cloned().collect::<BTreeSet<String>>());
-    lint::Context { runbooks: library::texts(dir), jobs, recipients: super::services::recipients(context) }
+    lint::Context { runbooks: library::texts(dir), jobs, recipients: services::recipients(context) }
 }
 
 pub fn init(args: &InitArgs, context: &Context) -> CommandResult {

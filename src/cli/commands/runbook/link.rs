@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::cli::commands::runbook::services::grants;
+use crate::recovery::services::grants;
 use crate::runbook::answer::find_step;
 use crate::runbook::link::Links;
 use crate::runbook::runs::Runs;

@@ -14,7 +14,7 @@ use unicode_width::UnicodeWidthStr as _;
 
 use crate::app::output::Output;
 use crate::base::time::{Clock as _, Timestamp};
-use crate::cli::commands::runbook::services::commands_for;
+use crate::recovery::services::commands_for;
 use crate::runbook::answer::{find_step, judge, leave};
 use crate::runbook::record::{Answer, Ask, Entry, OperatorAction, Record};
 use crate::runbook::report::line;

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::base::role::Role;
-use crate::cli::commands::forget::plan::GroupPlan;
 use crate::maintain::retention::groups::Group;
 use crate::notify::event::Outcome;
 use crate::notifying::{self, Activity};
+use crate::retention::plan::GroupPlan;
 use crate::settings::model::{Job, JobSettings};
 use crate::text::escape;
 

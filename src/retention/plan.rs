@@ -9,8 +9,6 @@ use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
-use crate::cli::commands::forget::Args;
-use crate::cli::commands::forget::fleet::Others;
 use crate::maintain::retention::groups::{Group, group};
 use crate::maintain::retention::{Policy, Verdict, simulate, usual_gap};
 use crate::oversight::fleet;
@@ -23,6 +21,8 @@ use crate::repo::snapshot::choose::{Chosen, choose};
 use crate::repo::snapshot::clock;
 use crate::repo::validity::visible;
 use crate::repo::validity::visible::Visibility;
+use crate::retention::Request;
+use crate::retention::fleet::Others;
 use crate::schedule::calendar::{Calendar, FORGET_DAILY};
 use crate::schema::mistake::nearest;
 use crate::settings::model::JobSettings;
@@ -41,20 +41,20 @@ pub enum Wanted<'a> {
 }
 
 /// Determines whether the arguments are jobs or snapshots.
-pub fn wanted<'a>(args: &Args, context: &'a Context) -> Result<Wanted<'a>, Failure> {
+pub fn wanted<'a>(request: &Request, context: &'a Context) -> Result<Wanted<'a>, Failure> {
     let all = &context.settings()?.job;
-    let typed = args.policy.policy();
+    let typed = request.policy.policy();
     // Otherwise the job's own policy would apply in its place.
     if typed.is_empty() && (typed.last.is_some() || !typed.periods.is_empty()) {
         return Err(Failure::usage("this policy keeps nothing, so nothing is forgotten")
             .hint("keep at least one snapshot, or forget snapshots by their ids"));
     }
-    if args.fleet && (!typed.is_empty() || !has_fleet(context)?) {
+    if request.fleet && (!typed.is_empty() || !has_fleet(context)?) {
         return Err(Failure::usage("--fleet applies the configured policies for other hosts, and no other")
             .hint("put one into [fleet.NAME.retention]; see `lifeboat man fleet`"));
     }
-    if args.names.is_empty() {
-        if !args.policy.policy().is_empty() {
+    if request.names.is_empty() {
+        if !request.policy.policy().is_empty() {
             return Ok(Wanted::Everything);
         }
         let url = context.repository(None).map(|choice| choice.url);
@@ -65,7 +65,7 @@ pub fn wanted<'a>(args: &Args, context: &'a Context) -> Result<Wanted<'a>, Failu
         let has_policy = |job: &JobSettings| !job.retention.policy().is_empty();
         let jobs: Vec<_> = all
             .iter()
-            .filter(|(_, job)| has_policy(job) && is_here(job) && !args.fleet)
+            .filter(|(_, job)| has_policy(job) && is_here(job) && !request.fleet)
             .map(|(name, job)| (name.as_str(), job))
             .collect();
         if jobs.is_empty() && !has_fleet(context)? {
@@ -74,25 +74,25 @@ pub fn wanted<'a>(args: &Args, context: &'a Context) -> Result<Wanted<'a>, Failu
         }
         return one_repository(jobs, context);
     }
-    let jobs: Vec<_> = args.names.iter().filter_map(|name| all.get_key_value(name)).collect();
+    let jobs: Vec<_> = request.names.iter().filter_map(|name| all.get_key_value(name)).collect();
     match jobs.len() {
         0 => {
-            for name in &args.names {
+            for name in &request.names {
                 parse_snapshot(name).map_err(|why| {
                     Failure::usage(format!("{} is not a job, and {why}", escape::text(name)))
                 })?;
             }
-            if !args.policy.policy().is_empty() {
+            if !request.policy.policy().is_empty() {
                 return Err(Failure::usage("a policy applies to jobs, not to individual snapshots")
                     .hint("leave out either the snapshots or the policy"));
             }
-            if !args.host.is_empty() {
+            if !request.host.is_empty() {
                 return Err(Failure::usage("--host applies to policies, not to named snapshots")
                     .hint("put the host in the snapshot's name, as in latest@HOST"));
             }
             Ok(Wanted::Snapshots)
         }
-        count if count == args.names.len() => {
+        count if count == request.names.len() => {
             one_repository(jobs.into_iter().map(|(name, job)| (name.as_str(), job)).collect(), context)
         }
         _ => Err(Failure::usage("name either jobs or snapshots, not both")),
@@ -150,23 +150,24 @@ enum Cover<'a> {
 
 fn cover<'a>(
     group: &Group,
-    (args, wanted): (&Args, &Wanted<'a>),
+    (request, wanted): (&Request, &Wanted<'a>),
     (repository, others): (&Repository, Option<&Others>),
     context: &'a Context,
 ) -> Result<Cover<'a>, Failure> {
-    if !args.host.is_empty() && !args.host.contains(&group.host) {
+    if !request.host.is_empty() && !request.host.contains(&group.host) {
         return Ok(Cover::NotWanted);
     }
     let Wanted::Jobs(jobs) = wanted else { return Ok(Cover::By(None)) };
     let job = jobs.iter().find(|(name, _)| group.job.as_deref() == Some(*name)).map(|(_, job)| *job);
     let of_fleet = others.and_then(|others| others.retention(group, context));
-    if args.follows_configuration() && others.is_some_and(|others| others.has_ended(group)) {
+    if request.follows_configuration() && others.is_some_and(|others| others.has_ended(group)) {
         return Ok(Cover::NotWanted);
     }
     Ok(match (job, of_fleet) {
-        (_, Some(retention)) if args.covers_fleet() => Cover::By(Some(retention)),
+        (_, Some(retention)) if request.covers_fleet() => Cover::By(Some(retention)),
         (Some(job), _)
-            if !args.follows_configuration() || is_covered(group, job, &own_host(context)?, repository) =>
+            if !request.follows_configuration()
+                || is_covered(group, job, &own_host(context)?, repository) =>
         {
             Cover::By(Some(&job.retention))
         }
@@ -177,7 +178,7 @@ fn cover<'a>(
 
 /// Decides which of the snapshots in `wanted` to keep and which to forget.
 pub fn plan(
-    args: &Args,
+    request: &Request,
     wanted: &Wanted<'_>,
     repository: &Repository,
     protected: &HashSet<SnapshotId>,
@@ -185,10 +186,10 @@ pub fn plan(
     context: &Context,
 ) -> Result<Plan, Failure> {
     if matches!(wanted, Wanted::Snapshots) {
-        return Ok(Plan { groups: named(context, args, repository, protected, now)?, ..Plan::default() });
+        return Ok(Plan { groups: named(context, request, repository, protected, now)?, ..Plan::default() });
     }
     if let Wanted::Jobs(jobs) = wanted
-        && args.policy.policy().is_empty()
+        && request.policy.policy().is_empty()
     {
         check_policies(jobs, context)?;
     }
@@ -196,7 +197,7 @@ pub fn plan(
     let (known, listed) = client.beside(|| damage::load(repository), || visible::list(client, keyring));
     let listed = listed?;
     let mut readable: Vec<_> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
-    check_hosts(&args.host, &readable)?;
+    check_hosts(&request.host, &readable)?;
     let tags: BTreeSet<String> = readable.iter().flat_map(|snapshot| snapshot.tags.clone()).collect();
     let clock = clock::ahead(now, readable.iter().map(|snapshot| snapshot.time));
     let (mut plans, mut skipped) = (Vec::new(), Vec::new());
@@ -206,14 +207,14 @@ pub fn plan(
     let mut protected = protected.clone();
     protected.extend(
         reached
-            .filter(|_| !args.force)
+            .filter(|_| !request.force)
             .into_iter()
             .flat_map(|time| collected.decisions.protected(time).into_keys()),
     );
     let protected = &protected;
     let ever_protected = collected.decisions.protected(Timestamp::default());
     let has_expired = |id| ever_protected.contains_key(&id) && !protected.contains(&id);
-    if args.host.is_empty() {
+    if request.host.is_empty() {
         members::follow_renames(repository, &mut readable, &collected.epoch.revoked)?;
     }
     let groups = group(readable, &collected, repository.id());
@@ -221,16 +222,16 @@ pub fn plan(
     let others = Others::read(context, (repository, first), &groups)?;
     for mut group in groups {
         group.damaged.extend(&known.snapshots);
-        let mut policy = match cover(&group, (args, wanted), (repository, others.as_ref()), context)? {
-            Cover::By(retention) => policy(&args.policy, retention),
+        let mut policy = match cover(&group, (request, wanted), (repository, others.as_ref()), context)? {
+            Cover::By(retention) => policy(&request.policy, retention),
             Cover::Skipped => {
                 skipped.push(group);
                 continue;
             }
             Cover::NotWanted => continue,
         };
-        policy.heeds_no_loss = args.force;
-        policy.takes_imported = args.imported;
+        policy.heeds_no_loss = request.force;
+        policy.takes_imported = request.imported;
         if let Some(misspelt) = policy.tags.iter().find(|tag| !tags.contains(*tag))
             && let Some(near) = nearest(misspelt, tags.iter().map(String::as_str))
         {
@@ -245,11 +246,11 @@ pub fn plan(
         let clock = clock
             .clone()
             .filter(|_| policy.has_intervals() || group.snapshots.iter().any(|one| has_expired(one.id)));
-        let objection = group.objection(expected, now).or(clock).filter(|_| !args.force);
+        let objection = group.objection(expected, now).or(clock).filter(|_| !request.force);
         let verdicts = group.judge(&policy, protected, objection.as_deref(), now);
         let calendar = configured.and_then(JobSettings::calendar);
         let simulated =
-            args.simulate.and_then(|time| predict(&group, calendar, &policy, protected, now, time));
+            request.simulate.and_then(|time| predict(&group, calendar, &policy, protected, now, time));
         plans.push(GroupPlan { group, verdicts, simulated });
     }
     Ok(Plan { groups: plans, skipped, others })
@@ -332,7 +333,7 @@ fn policy(typed: &RetentionSettings, configured: Option<&RetentionSettings>) -> 
 /// Plans forgetting the named snapshots. An unreadable snapshot must be named by its full id.
 fn named(
     context: &Context,
-    args: &Args,
+    request: &Request,
     repository: &Repository,
     protected: &HashSet<SnapshotId>,
     now: Timestamp,
@@ -346,7 +347,7 @@ fn named(
             .hint(format!("`lifeboat protect {name} --release` removes the protection"));
         if protected.contains(&id) { Err(refusal) } else { Ok(()) }
     };
-    for name in &args.names {
+    for name in &request.names {
         let parsed = parse_snapshot(name).map_err(Failure::usage)?;
         let chosen = choose(client, keyring, &parsed, &filter, now);
         let found = match (chosen, SnapshotId::parse(name)) {
