@@ -11,6 +11,7 @@ use crate::base::time::Clock as _;
 use crate::health::wear::WearNote;
 use crate::repo::read::wear::Wear;
 use crate::store::error::StoreError;
+use crate::store::place::Scheme;
 use crate::store::side::watch::{Incident, Observer};
 use crate::store::{directory_of, side};
 use crate::sys::clock::SystemClock;
@@ -57,9 +58,7 @@ pub fn observer(context: &Context, choice: &RepositoryChoice) -> Observer {
 /// Why a side file was not stored, and what to do.
 pub fn refusal(error: &StoreError) -> String {
     match error {
-        StoreError::Denied { location, .. }
-            if directory_of(location).is_none() && !location.starts_with("sftp:") =>
-        {
+        StoreError::Denied { location, .. } if Scheme::of(location).has_policy() => {
             format!("{location} refuses {}; {}", side::PREFIX, side::REFUSAL_ADVICE)
         }
         error => format!("{}; once that is put right, `lifeboat repair` adds them", chain(error)),

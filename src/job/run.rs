@@ -23,6 +23,7 @@ use crate::job::{databases, project, still, task};
 use crate::oversight::stating::Reached;
 use crate::repo::open::prefetch::Purpose;
 use crate::settings::model::Job;
+use crate::store::place::Scheme;
 use crate::sys::file::create_private_dir;
 use crate::sys::lock::{Lock, LockError};
 use crate::system::capture::contribute::SystemContributor;
@@ -158,7 +159,7 @@ impl<'a> Run<'a> {
 
     fn progress(&self) -> Box<dyn Progress> {
         let replicas = self.choice().map(|choice| choice.replicas).unwrap_or_default();
-        let buckets = replicas.iter().filter(|one| one.url.starts_with("s3://")).count();
+        let buckets = replicas.iter().filter(|one| Scheme::of(&one.url).is_bucket()).count();
         let progress = self.context.output.progress();
         progress.watch_traffic(&self.context.counters, buckets as u64);
         progress

@@ -27,8 +27,7 @@ use crate::repo::keys::slots::list_slots;
 use crate::repo::open::Repository;
 use crate::settings;
 use crate::store::directory_of;
-use crate::store::s3::S3Store;
-use crate::store::s3::options::S3Options;
+use crate::store::place::{self, AccessKey};
 use crate::sys::clock::SystemClock;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, atomic_write_with, create_private_dir};
@@ -231,12 +230,10 @@ fn credentials(
 ) -> Result<Option<Vec<u8>>, Failure> {
     let kept = before.and_then(|before| before.credentials).filter(|_| key.passphrase.is_none());
     let mut text = String::new();
-    for url in choice.urls().filter(|url| url.starts_with("s3://")) {
-        let options = S3Options::parse(url.trim_start_matches("s3://")).map_err(Failure::usage)?;
-        let options = choice.tuning.complete(options);
-        let profile = format!("[{}]\n", options.profile.as_deref().unwrap_or("default"));
-        let location = options.location();
-        match repository.client().finish(S3Store::new(options, false).long_term_key())? {
+    for url in choice.urls() {
+        let needed = place::parse(url)?.access_key(&choice.tuning, repository.client())?;
+        let Some(AccessKey { location, profile, lines }) = needed else { continue };
+        match lines {
             Some(_) if text.contains(&profile) => {}
             Some(key) => text.push_str(&format!("{profile}{}", key.expose())),
             None if kept.is_some() => context.output.warning(&format!(

@@ -23,6 +23,7 @@ use crate::repo::open::Repository;
 use crate::repo::open::stores::Expect;
 use crate::settings;
 use crate::settings::model::{Job, JobSettings};
+use crate::store::place::Scheme;
 use crate::store::replicas::status::ReplicaState;
 use crate::store::ssh::ServerFacts;
 use crate::sys::file::{absolute, atomic_write, create_private_dir, read_bounded};
@@ -241,9 +242,12 @@ fn guard(repository: &Repository) -> Option<Guard> {
 fn guard_of_store((location, server): &(String, Option<ServerFacts>)) -> Option<Guard> {
     match server.as_ref().and_then(|server| server.roles.as_ref()) {
         Some(roles) if roles.iter().all(|role| *role == Role::Writer) => Some(Guard::Refusal),
-        None if server.is_none() && location.starts_with("ssh://") => None,
-        None if location.starts_with("s3://") => Some(Guard::Unknown),
-        _ => Some(Guard::Nothing),
+        Some(_) => Some(Guard::Nothing),
+        None => match Scheme::of(location) {
+            Scheme::Serve if server.is_none() => None,
+            Scheme::S3 => Some(Guard::Unknown),
+            Scheme::Serve | Scheme::Sftp | Scheme::Directory => Some(Guard::Nothing),
+        },
     }
 }
 

@@ -4,6 +4,7 @@
 //! says how to write either meaning, so it can always be silenced.
 
 use crate::base::{duration, saved, size};
+use crate::store::place::{self, Scheme};
 use crate::store::ssh::address::SshAddress;
 use crate::sys::home::{placeholder, unknown_user};
 
@@ -54,9 +55,9 @@ pub fn of_value(name: &str, value: &str) -> Option<String> {
     let key = name.trim_start_matches("--").replace('-', "_");
     let is_among = |names: &[&str]| names.contains(&name) || names.contains(&key.as_str());
     let value = value.trim();
-    if let Some((_, options)) = value.strip_prefix("s3://").and_then(|rest| rest.split_once('?')) {
-        let mut options = options.split('&').filter_map(|option| option.split_once('='));
-        return options.find_map(|(name, value)| Some(format!("{name}={}", of_value(name, value)?)));
+    if Scheme::of(value).is_bucket() {
+        return place::bucket_options(value)
+            .find_map(|(name, value)| Some(format!("{name}={}", of_value(name, value)?)));
     }
     let minutes = value.strip_suffix('m').and_then(|count| count.parse::<u64>().ok());
     if let Some(count) = minutes.filter(|_| name == "keep_within") {

@@ -15,8 +15,8 @@ use crate::schema::mistake::{Mistake, in_order};
 use crate::schema::values::integer;
 use crate::settings::model::Settings;
 use crate::settings::notify;
+use crate::store::place;
 use crate::store::replicas::spec::{self, PRIMARY, ReplicaSpec, Role};
-use crate::store::s3::options::S3Options;
 
 /// Parses a configuration, or returns all its mistakes in line order.
 pub fn check(source: &str) -> Result<Settings, Vec<Mistake>> {
@@ -112,8 +112,8 @@ fn buckets(file: &DeTable<'_>, settings: &Settings, mistakes: &mut Vec<Mistake>)
         let Some(repository) = settings.repository.get(key.get_ref().as_ref()) else { continue };
         let options = table.get("s3");
         let folded = repository.s3.fold(&repository.url);
-        let fault = match folded.strip_prefix("s3://") {
-            Some(rest) => S3Options::parse(rest).err(),
+        let fault = match place::bucket(&folded) {
+            Some(parsed) => parsed.err(),
             None => options.map(|_| "these options apply only to s3:// repositories".to_owned()),
         };
         if let Some(why) = fault {

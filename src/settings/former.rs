@@ -9,6 +9,7 @@ use serde::Serialize;
 
 use crate::health::knowledge::Expectation;
 use crate::settings::model::Settings;
+use crate::store::place;
 
 /// Where a spelling is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,8 +81,8 @@ pub fn used(settings: &Settings) -> Vec<Used> {
         let first = (format!("{table}.s3"), &repository.url);
         let others =
             repository.replica.iter().map(|one| (format!("{table}.replica.{}.url", one.name), &one.url));
-        for (table, url) in std::iter::once(first).chain(others).filter(|(_, url)| url.starts_with("s3://")) {
-            for (option, _) in url.split(['?', '&']).skip(1).filter_map(|pair| pair.split_once('=')) {
+        for (table, url) in std::iter::once(first).chain(others) {
+            for (option, _) in place::bucket_options(url) {
                 note(Place::Bucket, &table, &option.replace('-', "_"));
             }
         }

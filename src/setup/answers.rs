@@ -18,6 +18,7 @@ use crate::setup::person::{Person, Recipients};
 use crate::setup::restic::Restic;
 use crate::setup::work::OwnKey;
 use crate::setup::{Request, bucket, machine, rules, servers};
+use crate::store::place::{self, Scheme};
 use crate::store::{check_url, directory_of};
 use crate::sys::file::absolute;
 use crate::text::escape;
@@ -84,7 +85,7 @@ impl Answers {
             Some(invitation) => context.global.repo.clone().or(Some(invitation.url.clone())),
             None => context.repository(None).ok().map(|choice| choice.url),
         };
-        let question = "Where to: a directory on another disk, sftp://USER@HOST/PATH, or s3://BUCKET/PREFIX";
+        let question = &format!("Where to: {}", place::FORMS);
         let usual = restic.and_then(Restic::neighbour).unwrap_or_default();
         let url = person.ask(url.as_deref(), question, &usual, |typed| address(typed, context))?;
         let url = bucket::with_shell_options(url);
@@ -221,7 +222,7 @@ impl Answers {
         let hours = Calendar::parse(&self.schedule).map(|calendar| calendar.overdue_hours());
         let rpo = hours.map(|hours| format!("rpo = \"{hours}h\"\n")).unwrap_or_default();
         // Only reading finds a bad sector while parity can still mend it. A bucket charges for that.
-        let reading = if self.url.starts_with("s3://") { "" } else { "verified_within = \"90d\"\n" };
+        let reading = if Scheme::of(&self.url).is_bucket() { "" } else { "verified_within = \"90d\"\n" };
         let checks =
             line(Role::Maintainer, "check_every = \"7d\"\n").to_owned() + line(Role::Restorer, reading);
         let _ =

@@ -24,8 +24,7 @@ use crate::repo::wal::authors::objection_to_key;
 use crate::settings::environment;
 use crate::settings::model::JobSettings;
 use crate::store::directory_of;
-use crate::store::s3::S3Store;
-use crate::store::s3::options::S3Options;
+use crate::store::place::{self, AccessKey};
 use crate::sys::command::{Input, Invocation};
 use crate::sys::error::SysError;
 use crate::sys::file::absolute;
@@ -181,11 +180,11 @@ fn key(repository: &Repository, host: &str, context: &Context) -> Result<Content
 /// those as this program does.
 fn credentials(repository: &Repository, choice: &RepositoryChoice) -> Result<Zeroizing<String>, Failure> {
     let mut text = Zeroizing::new(String::new());
-    for rest in choice.urls().filter_map(|url| url.strip_prefix("s3://")) {
-        let options = choice.tuning.complete(S3Options::parse(rest).map_err(Failure::usage)?);
-        let profile = format!("[{}]\n", options.profile.as_deref().unwrap_or("default"));
-        let key = repository.client().finish(S3Store::new(options, false).long_term_key())?;
-        if let Some(key) = key.filter(|_| !text.contains(&profile)) {
+    for url in choice.urls() {
+        if let Some(AccessKey { profile, lines: Some(key), .. }) =
+            place::parse(url)?.access_key(&choice.tuning, repository.client())?
+            && !text.contains(&profile)
+        {
             text.push_str(&profile);
             text.push_str(key.expose());
         }

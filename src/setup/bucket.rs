@@ -9,6 +9,7 @@ use crate::base::error_kind::ErrorKind;
 use crate::settings::environment;
 use crate::settings::model::Settings;
 use crate::setup::call::invocation;
+use crate::store::place;
 use crate::store::s3::options::{S3Options, with_option};
 use crate::sys::command::Input;
 use crate::sys::file::absolute;
@@ -18,7 +19,7 @@ fn variable(name: &str) -> Option<String> {
 }
 
 fn options(url: &str) -> Option<S3Options> {
-    S3Options::parse(url.strip_prefix("s3://")?).ok()
+    place::bucket(url)?.ok()
 }
 
 /// Adds the options that only the shell's variables supply to the URL of a bucket.

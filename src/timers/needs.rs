@@ -9,6 +9,7 @@ use crate::base::error_kind::ErrorKind;
 use crate::kit;
 use crate::schedule::files::Task;
 use crate::settings::environment;
+use crate::store::place::Scheme;
 
 /// Fails if the keys that the configuration names for a task are not on this machine.
 pub fn expect_keys(tasks: &[&Task], context: &Context) -> Result<(), Failure> {
@@ -38,7 +39,7 @@ pub fn warn(tasks: &[&Task], has_credentials: bool, context: &Context) -> Result
             warn("opens only with the passphrase in the kit: `lifeboat setup` gives this machine a key");
         }
         let mut urls = repository.replica.iter().map(|replica| &replica.url).chain([&repository.url]);
-        if is_in_shell && urls.any(|url| url.starts_with("s3://")) {
+        if is_in_shell && urls.any(|url| Scheme::of(url).is_bucket()) {
             warn("will not get AWS_ACCESS_KEY_ID from this shell: put the key into ~/.aws/credentials");
         }
     }

@@ -93,7 +93,7 @@ pub struct Args {
 fn check_empty(url: &str, choice: &RepositoryChoice, context: &Context) -> Result<(), Failure> {
     let directory = match place::parse(url)? {
         Place::Directory(directory) => directory,
-        Place::S3(_) => return check_bucket(url, choice, context),
+        Place::S3(options) => return check_bucket(url, *options, choice, context),
         Place::Ssh(address) => return check_server(url, *address, choice, context),
     };
     let shown = escape::path(&directory);
@@ -128,8 +128,12 @@ const NAMES_WAIT: Duration = Duration::from_millis(500);
 
 /// Refuses a bucket or prefix that holds unrelated objects. The remains of a repository are left to
 /// `repo::init`, which can explain how to recover them.
-fn check_bucket(url: &str, choice: &RepositoryChoice, context: &Context) -> Result<(), Failure> {
-    let options = S3Options::parse(url.trim_start_matches("s3://")).map_err(Failure::usage)?;
+fn check_bucket(
+    url: &str,
+    options: S3Options,
+    choice: &RepositoryChoice,
+    context: &Context,
+) -> Result<(), Failure> {
     let client = opening::single(context, choice, url)?;
     match client.list(KEYS) {
         Ok(_) => refuse_used(&client)?,

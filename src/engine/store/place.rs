@@ -6,15 +6,95 @@ use std::path::PathBuf;
 
 use crate::base::hex::percent_decode;
 use crate::base::password;
+use crate::base::secret::SecretText;
+use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::foreign;
+use crate::store::s3::S3Store;
 use crate::store::s3::options::S3Options;
 use crate::store::ssh::address::SshAddress;
+use crate::store::tuning::Tuning;
+
+const S3: &str = "s3://";
 
 pub enum Place {
     Directory(PathBuf),
     S3(Box<S3Options>),
     Ssh(Box<SshAddress>),
+}
+
+/// The forms of an address, for a question.
+pub const FORMS: &str = "a directory on another disk, sftp://USER@HOST/PATH, or s3://BUCKET/PREFIX";
+
+/// The kind of store that an address or a store's `location` begins with, even if the rest of it is wrong.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scheme {
+    Directory,
+    S3,
+    Sftp,
+    Serve,
+}
+
+impl Scheme {
+    pub fn of(address: &str) -> Self {
+        let all = [(S3, Scheme::S3), ("sftp:", Scheme::Sftp), ("ssh://", Scheme::Serve)];
+        all.into_iter()
+            .find(|(start, _)| address.starts_with(start))
+            .map_or(Scheme::Directory, |(_, scheme)| scheme)
+    }
+
+    /// Whether it is object storage, which is opened by an access key, and may bill each byte that is read.
+    pub fn is_bucket(self) -> bool {
+        match self {
+            Scheme::S3 => true,
+            Scheme::Directory | Scheme::Sftp | Scheme::Serve => false,
+        }
+    }
+
+    /// Whether its server can allow some kinds of objects and refuse others.
+    pub fn has_policy(self) -> bool {
+        match self {
+            Scheme::S3 | Scheme::Serve => true,
+            Scheme::Directory | Scheme::Sftp => false,
+        }
+    }
+}
+
+/// What another process or machine needs to open a bucket.
+pub struct AccessKey {
+    pub location: String,
+    /// The heading of its section in a file of credentials.
+    pub profile: String,
+    /// The lines of that section; `None` if this process has only a key that expires.
+    pub lines: Option<SecretText>,
+}
+
+impl Place {
+    /// The key by which this process opens the place, if it needs one. `client` waits for the answer.
+    pub fn access_key(self, tuning: &Tuning, client: &Client) -> Result<Option<AccessKey>, StoreError> {
+        let options = match self {
+            Place::S3(options) => tuning.complete(*options),
+            Place::Directory(_) | Place::Ssh(_) => return Ok(None),
+        };
+        let (location, profile) =
+            (options.location(), format!("[{}]\n", options.profile.as_deref().unwrap_or("default")));
+        Ok(Some(AccessKey {
+            location,
+            profile,
+            lines: client.finish(S3Store::new(options, false).long_term_key())?,
+        }))
+    }
+}
+
+/// `None` if `url` is no bucket's address; the error says what is wrong with it.
+pub fn bucket(url: &str) -> Option<Result<S3Options, String>> {
+    url.strip_prefix(S3).map(S3Options::parse)
+}
+
+/// The options in a bucket's address, with names and values as they are written.
+pub fn bucket_options(url: &str) -> impl Iterator<Item = (&str, &str)> {
+    let options = url.strip_prefix(S3).and_then(|rest| rest.split_once('?')).unwrap_or_default().1;
+    options.split('&').filter_map(|option| option.split_once('='))
 }
 
 /// The place that `url` names; `Unsupported` if it names none.

@@ -9,7 +9,7 @@ use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure};
 use crate::base::limits::META_PACK_DIGIT;
 use crate::store::kind::ObjectKind;
-use crate::store::s3::options::S3Options;
+use crate::store::place;
 
 const CLASSES: [&str; 6] =
     ["STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR", "GLACIER", "DEEP_ARCHIVE"];
@@ -45,10 +45,10 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         Some(url) => url.clone(),
         None => context.repository(None)?.url,
     };
-    let rest = url.strip_prefix("s3://").ok_or_else(|| {
+    let parsed = place::bucket(&url).ok_or_else(|| {
         Failure::usage("lifecycle rules are for an S3 bucket").hint("name one as s3://BUCKET/PREFIX")
     })?;
-    let options = S3Options::parse(rest).map_err(Failure::usage)?;
+    let options = parsed.map_err(Failure::usage)?;
     if args.class.ends_with("_IA") && args.after_days < INFREQUENT_MIN_DAYS {
         return Err(Failure::usage(format!(
             "S3 moves objects to {} only after {INFREQUENT_MIN_DAYS} days or more",

@@ -15,21 +15,24 @@ use crate::base::role::Role;
 use crate::cli::commands::store::PolicyArgs;
 use crate::repo::keys::rights;
 use crate::store::kind::ObjectKind;
+use crate::store::place;
 use crate::store::rights::{Act, Grant};
 use crate::store::s3::options::S3Options;
 use crate::store::vault::LockPolicy;
 
 pub fn run(args: &PolicyArgs, context: &Context) -> CommandResult {
-    let url = match (&args.bucket, &args.url) {
-        (Some(bucket), _) => format!("s3://{bucket}/{}", args.prefix.as_deref().unwrap_or_default()),
-        (None, Some(url)) => url.clone(),
-        (None, None) => context.repository(None)?.url,
+    let parsed = match (&args.bucket, &args.url) {
+        (Some(bucket), _) => {
+            Some(S3Options::parse(&format!("{bucket}/{}", args.prefix.as_deref().unwrap_or_default())))
+        }
+        (None, Some(url)) => place::bucket(url),
+        (None, None) => place::bucket(&context.repository(None)?.url),
     };
-    let rest = url.strip_prefix("s3://").ok_or_else(|| {
+    let parsed = parsed.ok_or_else(|| {
         Failure::usage("a policy is for an S3 bucket")
             .hint("name one with --bucket, or a URL s3://BUCKET/PREFIX")
     })?;
-    let options = S3Options::parse(rest).map_err(Failure::usage)?;
+    let options = parsed.map_err(Failure::usage)?;
     let place = Place { partition: &args.partition, bucket: &options.bucket, prefix: &options.prefix };
     let host = args.host.as_deref().unwrap_or_default();
     let policy = policy(args.role, host, &place, options.lock);

@@ -9,10 +9,10 @@ use crate::cli::commands::store::ProbeArgs;
 use crate::store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
+use crate::store::place;
 use crate::store::probe::{self, Finding, Property};
 use crate::store::s3::S3Store;
 use crate::store::s3::features::{Extra, Features};
-use crate::store::s3::options::S3Options;
 use crate::text::table::Table;
 use crate::text::{escape, format};
 
@@ -58,9 +58,7 @@ fn look(url: &str, context: &Context) -> Result<Probed, Failure> {
     let client = store::open(url, false, &tuning).and_then(Client::new).map_err(failed)?;
     let findings = probe::probe(&client).map_err(failed)?;
     let mut probed = Probed { location: client.location(), findings, features: None };
-    if let Some(rest) = url.strip_prefix("s3://") {
-        let options = S3Options::parse(rest)
-            .map_err(|why| failed(StoreError::Unsupported { location: url.to_owned(), why }))?;
+    if let Some(Ok(options)) = place::bucket(url) {
         let spare = probe::spare_key(&client).map_err(failed)?;
         let features = client.finish(S3Store::new(tuning.complete(options), false).features(&spare));
         let deleted = probe::remove(&client, &spare);
