@@ -10,7 +10,7 @@ use crate::remake;
 use crate::remake::salvage::Salvager;
 use crate::repo::census::protections;
 use crate::repo::open::Repository;
-use crate::repo::snapshot;
+use crate::repo::snapshot::listing;
 use crate::repo::validity::visible::Visibility;
 use crate::sys::parallel;
 
@@ -18,7 +18,7 @@ use crate::sys::parallel;
 pub fn settle(context: &Context, repository: &Repository, is_dry_run: bool) -> Result<(), Failure> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let visibility = Visibility::read(client, keyring)?;
-    let listed = snapshot::list_all(client, keyring)?.into_iter().filter_map(|entry| entry.snapshot.ok());
+    let listed = listing::list_all(client, keyring)?.into_iter().filter_map(|entry| entry.snapshot.ok());
     let valid: Vec<_> = listed.filter(|one| visibility.counts(one)).collect();
     if valid.iter().all(|one| !one.is_incomplete_version()) {
         return Ok(());

@@ -9,9 +9,8 @@ use crate::plan::artefact::Plan;
 use crate::plan::build;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{Component, PlanFile, TargetKind};
-use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::KIND_DATABASE;
-use crate::repo::validity::visible;
+use crate::repo::snapshot::{Snapshot, listing};
 use crate::repo::wal::base::has_window;
 use crate::rescue;
 use crate::rescue::context::{Context, root_of};
@@ -119,7 +118,7 @@ pub fn of_plan(
     let repository = context.indexed.repository();
     for pinned in &plan.content.snapshots {
         rehearsal.snapshots.push(Tested { id: pinned.id, host: pinned.host.clone(), time: pinned.time });
-        let found = visible::find(repository.client(), repository.keyring(), &pinned.id.to_string());
+        let found = listing::find(repository.client(), repository.keyring(), &pinned.id.to_string());
         let steps = plan.content.steps.iter().filter(|step| step.snapshot == pinned.id);
         for one in found.map_err(PlanError::Snapshot)?.attachments {
             if one.kind == KIND_DATABASE

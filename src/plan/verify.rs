@@ -7,8 +7,7 @@ use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
 use crate::plan::look;
 use crate::repo::read::IndexedRepository;
-use crate::repo::snapshot::SnapshotError;
-use crate::repo::validity::visible;
+use crate::repo::snapshot::{SnapshotError, listing};
 use crate::system::action::Place;
 
 /// Lists what has changed since the plan was built; empty if the plan is still valid. If a run has started
@@ -26,7 +25,7 @@ pub fn changes(plan: &Plan, indexed: &IndexedRepository, is_begun: bool) -> Resu
         return Ok(changes);
     }
     for pinned in &content.snapshots {
-        match visible::find(repository.client(), repository.keyring(), &pinned.id.to_string()) {
+        match listing::find(repository.client(), repository.keyring(), &pinned.id.to_string()) {
             Ok(found) if found.time == pinned.time && found.host == pinned.host => {}
             Ok(_) => changes.push(format!("the snapshot {} has changed", pinned.id.short())),
             Err(error @ SnapshotError::Store(_)) => return Err(error.into()),

@@ -12,8 +12,8 @@ use crate::plan::artefact::{Files, Plan, Step, Work};
 use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
 use crate::plan::files;
+use crate::repo::snapshot::listing;
 use crate::repo::tree::live_servers::{Dump, undumped};
-use crate::repo::validity::visible;
 use crate::rescue::compare::{Compared, Part, compare};
 use crate::rescue::context::Context;
 use crate::rescue::error::RescueError;
@@ -67,7 +67,7 @@ pub fn examine(
 ) -> Result<(), RescueError> {
     context.monitor.event(Event::Stage("comparing"));
     let repository = context.indexed.repository();
-    let found = visible::find(repository.client(), repository.keyring(), &step.snapshot.to_string());
+    let found = listing::find(repository.client(), repository.keyring(), &step.snapshot.to_string());
     let snapshot = found.map_err(PlanError::Snapshot)?;
     let root = &plan.content.target.root;
     let mut options = files::options(root, files, context.scratch, context.indexed);

@@ -18,8 +18,7 @@ use crate::repo::read::damage;
 use crate::repo::snapshot;
 use crate::repo::snapshot::choose::name::Filter;
 use crate::repo::snapshot::choose::{Chosen, choose};
-use crate::repo::snapshot::clock;
-use crate::repo::validity::visible;
+use crate::repo::snapshot::{clock, listing};
 use crate::repo::validity::visible::Visibility;
 use crate::retention::Request;
 use crate::retention::fleet::Others;
@@ -194,7 +193,7 @@ pub fn plan(
         check_policies(jobs, context)?;
     }
     let (client, keyring) = (repository.client(), repository.keyring());
-    let (known, listed) = client.beside(|| damage::load(repository), || visible::list(client, keyring));
+    let (known, listed) = client.beside(|| damage::load(repository), || listing::list(client, keyring));
     let listed = listed?;
     let mut readable: Vec<_> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
     check_hosts(&request.host, &readable)?;

@@ -9,7 +9,7 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
 use crate::repo::keys::revoke;
-use crate::repo::snapshot::{self, Snapshot};
+use crate::repo::snapshot::{Snapshot, listing};
 use crate::repo::validity::forget::{DecisionKind, decide};
 use crate::repo::validity::visible::{Return, Visibility};
 use crate::sys::process;
@@ -42,7 +42,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let repository = opening::changing(context, None, Role::Maintainer, "restoring forgotten snapshots")?;
     let (client, keyring) = (repository.client(), repository.keyring());
     let visibility = Visibility::read(client, keyring)?;
-    let listed = snapshot::list_all(client, keyring)?;
+    let listed = listing::list_all(client, keyring)?;
     let all: Vec<Snapshot> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
     let is_forgotten = |snapshot: &&Snapshot| {
         visibility.decisions.is_forgotten(&snapshot.id)

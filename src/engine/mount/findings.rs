@@ -7,9 +7,8 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::repo::following::Unread;
 use crate::repo::open::Repository;
-use crate::repo::snapshot::SnapshotError;
+use crate::repo::snapshot::{SnapshotError, listing};
 use crate::repo::tree::lookup::show;
-use crate::repo::validity::visible;
 use crate::sys::parallel::lock;
 
 /// How many findings are named.
@@ -59,7 +58,7 @@ impl Findings {
             return true;
         }
         let Ok(repository) = self.repository.with_newest_keys() else { return false };
-        let found = visible::find(repository.client(), repository.keyring(), &snapshot.to_string());
+        let found = listing::find(repository.client(), repository.keyring(), &snapshot.to_string());
         let is_forgotten = matches!(found, Err(SnapshotError::NotFound { .. }));
         lock(&self.state).forgotten.extend(is_forgotten.then_some(snapshot));
         is_forgotten

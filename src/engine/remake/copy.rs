@@ -33,7 +33,7 @@ use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::choose::series;
-use crate::repo::snapshot::{self, Origin, RootChunks, Snapshot};
+use crate::repo::snapshot::{Origin, RootChunks, Snapshot, listing};
 use crate::repo::tree::ChunkList;
 use crate::repo::validity::visible::Visibility;
 
@@ -126,7 +126,7 @@ impl<'a> Copier<'a> {
         let visibility = Visibility::read(client, keyring)?;
         let source = reading.repository.repository();
         let wanted: HashSet<Origin> = snapshots.iter().map(|one| one.original(source.id())).collect();
-        let listed = snapshot::list_all(client, keyring)?;
+        let listed = listing::list_all(client, keyring)?;
         let mut stored: Vec<Snapshot> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
         stored.retain(|one| !visibility.is_void(&one.id, one.epoch));
         let is_wanted = |one: &&Snapshot| one.origin.is_some_and(|origin| wanted.contains(&origin));

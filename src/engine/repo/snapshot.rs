@@ -5,6 +5,7 @@ pub mod chain;
 pub mod choose;
 pub mod clock;
 pub mod engine;
+pub mod listing;
 pub mod made;
 pub mod mass_change;
 pub mod newest;
@@ -524,27 +525,7 @@ pub(super) fn read_object(
 /// A snapshot's object: its hash and its contents.
 type ReadObject = (ObjectHash, Result<Snapshot, SnapshotError>);
 
-/// The objects of all records, with those that spares stand in for.
-pub(super) fn stored(client: &Client, keyring: &Keyring) -> Result<Vec<ObjectMeta>, SnapshotError> {
-    spares::list(client, keyring, ObjectKind::Snapshot.prefix()).map_err(SnapshotError::Store)
-}
-
-/// All stored snapshots, including forgotten and void ones; damaged ones at the end.
-pub fn list_all(client: &Client, keyring: &Keyring) -> Result<Vec<Listed>, SnapshotError> {
-    list_again(client, keyring, Vec::new())
-}
-
-/// Like [`list_all`], but reuses the intact records of an `earlier` listing that are still stored.
-pub fn list_again(
-    client: &Client,
-    keyring: &Keyring,
-    earlier: Vec<Listed>,
-) -> Result<Vec<Listed>, SnapshotError> {
-    keyring.meta_identities("listing snapshots")?;
-    read_listed(client, keyring, stored(client, keyring)?, earlier)
-}
-
-/// Like [`list_again`], for the objects `metas`.
+/// Like [`listing::list_again`], for the objects `metas`.
 pub(super) fn read_listed(
     client: &Client,
     keyring: &Keyring,

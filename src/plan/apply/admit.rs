@@ -11,8 +11,7 @@ use crate::plan::error::PlanError;
 use crate::plan::files;
 use crate::plan::load::Loader;
 use crate::plan::safeguards::power_of;
-use crate::repo::snapshot::Snapshot;
-use crate::repo::validity::visible;
+use crate::repo::snapshot::{Snapshot, listing};
 use crate::restore::guard::Refusal;
 use crate::restore::repository::origin_of;
 use crate::system::action::Stage;
@@ -24,7 +23,7 @@ pub fn admit(context: &Context<'_>, is_open: impl Fn(&str) -> bool) -> Result<()
     root.map_err(|refusal| refused(&content.name, refusal))?;
     for pinned in &content.snapshots {
         // A snapshot that is gone was reported as a change, and its steps will fail.
-        let Ok(snapshot) = visible::find(repository.client(), repository.keyring(), &pinned.id.to_string())
+        let Ok(snapshot) = listing::find(repository.client(), repository.keyring(), &pinned.id.to_string())
         else {
             continue;
         };

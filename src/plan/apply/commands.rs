@@ -13,8 +13,7 @@ use crate::plan::files::reading;
 use crate::plan::load::{Inherited, LoadError, Surroundings};
 use crate::plan::look::PATH;
 use crate::plan::sandbox::Confinement;
-use crate::repo::snapshot::Snapshot;
-use crate::repo::validity::visible;
+use crate::repo::snapshot::{Snapshot, listing};
 use crate::sys::command::{Cut, Finished, Input, Invocation};
 use crate::sys::process::with_variables;
 use crate::system::action::{CommandLine, Stdin};
@@ -88,7 +87,7 @@ impl Runner<'_> {
     /// The snapshot that the step reads, or the plan's first snapshot if there is no step.
     pub fn snapshot(&self) -> Result<Snapshot, StepError> {
         let repository = self.shared.context.indexed.repository();
-        Ok(visible::find(repository.client(), repository.keyring(), &self.snapshot_id())?)
+        Ok(listing::find(repository.client(), repository.keyring(), &self.snapshot_id())?)
     }
 
     fn snapshot_id(&self) -> String {

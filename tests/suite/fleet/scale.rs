@@ -18,7 +18,7 @@ use lifeboat::repo::hosts::notes::{self, Body, Duty};
 use lifeboat::repo::keys::slots::open::{SlotPreference, open_any};
 use lifeboat::repo::keys::slots::{NewSlot, create_slot};
 use lifeboat::repo::open::{LocalPaths, Repository};
-use lifeboat::repo::snapshot::{self, Snapshot};
+use lifeboat::repo::snapshot::{self, Snapshot, listing};
 use lifeboat::store::client::Client;
 use lifeboat::store::tuning::Tuning;
 use lifeboat::sys::parallel;
@@ -54,7 +54,7 @@ fn populate(world: &World, hosts: usize, each: u64) -> Vec<PathBuf> {
     assert_eq!(world.run(&["backup", "file", "--host", "first"]).status, Some(0));
     let repository = open(&world.path("repo"), &world.path("identity"));
     let (client, owner) = (repository.client(), repository.keyring());
-    let model = snapshot::list_all(client, owner).unwrap().remove(0).snapshot.unwrap();
+    let model = listing::list_all(client, owner).unwrap().remove(0).snapshot.unwrap();
     let names: Vec<String> = (0..hosts).map(|number| format!("host{number:04}")).collect();
     parallel::map(2, &names, |host| {
         let identity = Identity::generate();

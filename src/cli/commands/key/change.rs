@@ -21,7 +21,7 @@ use crate::repo::keys::rotate;
 use crate::repo::keys::slots::{NewSlot, change_recipient, check_removable, find_slot, remove_slot, repeat};
 use crate::repo::open::check_fingerprint;
 use crate::repo::open::stores::Expect;
-use crate::repo::snapshot;
+use crate::repo::snapshot::listing;
 use crate::repo::validity::epoch_store;
 use crate::sys::process;
 use crate::text::{escape, format};
@@ -94,7 +94,7 @@ pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
     check_removable(client, keyring, &names)?;
     let (mut snapshots, mut keys) = (0, SigningKeys::default());
     if !args.not_stolen {
-        let listed = || snapshot::list_all(client, keyring).map_err(Failure::from);
+        let listed = || listing::list_all(client, keyring).map_err(Failure::from);
         keys = early::signing_keys(&repository, &names, listed)?;
         let _lock = opening::lock_epochs(&repository)?;
         for (host, mark) in members::adopt_marks(&repository, &keys.known, context.clock.now())? {

@@ -12,7 +12,7 @@ use crate::repo::hosts::members::Notes;
 use crate::repo::hosts::notes::{self, Deed};
 use crate::repo::keys::slots;
 use crate::repo::open::Repository;
-use crate::repo::validity::visible;
+use crate::repo::snapshot::listing;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 use crate::text::{escape, format};
@@ -53,7 +53,7 @@ pub fn warn(
 /// `latest` and retention would prefer the version from which a thief has removed files.
 fn warn_of_rewritten(context: &Context, plan: &Plan, repository: &Repository) {
     // The proof reports snapshots that cannot be listed.
-    let listed = visible::list(repository.client(), repository.keyring()).unwrap_or_default();
+    let listed = listing::list(repository.client(), repository.keyring()).unwrap_or_default();
     let revived: HashSet<SnapshotId> = plan.revival.revived.iter().map(|one| one.snapshot.id).collect();
     for snapshot in listed.iter().flat_map(|entry| &entry.snapshot) {
         if let Some(original) = snapshot.replaces.filter(|id| revived.contains(id)) {

@@ -10,7 +10,7 @@ use crate::maintain::lock::Context;
 use crate::maintain::recover::RecoverError;
 use crate::maintain::recover::plan::Plan;
 use crate::repo::read::IndexedRepository;
-use crate::repo::validity::visible;
+use crate::repo::snapshot::listing;
 use crate::store::key::Key;
 use crate::sys::parallel;
 
@@ -52,7 +52,7 @@ impl Proof {
         let mut report = check::check(&checking, &options)?;
         report.mark_accepted();
         let (client, keyring) = (indexed.repository().client(), indexed.repository().keyring());
-        let listed = match visible::list(client, keyring) {
+        let listed = match listing::list(client, keyring) {
             Err(_) if report.failure().is_some() => Vec::new(),
             listed => listed?,
         };

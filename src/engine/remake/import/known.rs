@@ -8,7 +8,7 @@ use crate::remake::error::RemakeError;
 use crate::remake::import::{Fate, Outcome};
 use crate::repo::census::protections::{self, Protections};
 use crate::repo::open::Repository;
-use crate::repo::snapshot::{self, Snapshot};
+use crate::repo::snapshot::{Snapshot, listing};
 use crate::repo::validity::visible::Visibility;
 
 /// The imported snapshots of a repository, by their identity.
@@ -26,7 +26,7 @@ impl Known {
         let visibility = Visibility::read(client, keyring)?;
         let mut known =
             Self { protected: protections::in_force(repository, &visibility, now), ..Self::default() };
-        let stored = snapshot::list_all(client, keyring)?.into_iter().filter_map(|entry| entry.snapshot.ok());
+        let stored = listing::list_all(client, keyring)?.into_iter().filter_map(|entry| entry.snapshot.ok());
         for snapshot in stored.filter(|one| visibility.counts(one) && one.believed_import().is_some()) {
             let is_forgotten = visibility.decisions.is_forgotten(&snapshot.id);
             known.add(snapshot, is_forgotten);

@@ -11,7 +11,7 @@ use crate::repo::census::{Census, Evidence, Standing};
 use crate::repo::open::Repository;
 use crate::repo::read::damage::{self, KnownDamage};
 use crate::repo::snapshot::remembered::{self, Head};
-use crate::repo::snapshot::{self, Listed, SnapshotError, session, snapshot_key};
+use crate::repo::snapshot::{self, Listed, SnapshotError, listing, session, snapshot_key};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 
@@ -25,7 +25,7 @@ pub fn now(repository: &Repository) -> Result<Census, SnapshotError> {
 
 /// Like [`now`], but reuses the intact records of an `earlier` listing.
 pub fn again(repository: &Repository, earlier: Vec<Listed>) -> Result<Census, SnapshotError> {
-    take(repository, true, || snapshot::list_again(repository.client(), repository.keyring(), earlier))
+    take(repository, true, || listing::list_again(repository.client(), repository.keyring(), earlier))
 }
 
 /// Like [`now`], with another way to `list` the snapshots, and without reading the index. If that shows a loss,
@@ -58,7 +58,7 @@ fn take(
         }
         let (number, losses) = (census.visibility().epoch.number, census.losses.clone());
         let earlier = census.into_listed();
-        let list = || snapshot::list_again(client, keyring, earlier);
+        let list = || listing::list_again(client, keyring, earlier);
         census = look(repository, memory(), signs_and_sessions, list)?;
         if census.visibility().epoch.number == number && census.losses == losses {
             break;
@@ -81,7 +81,7 @@ pub fn past(repository: &Repository) -> Result<Census, SnapshotError> {
         repository,
         Default::default(),
         || Witnesses::read(repository),
-        || snapshot::list_all(repository.client(), repository.keyring()),
+        || listing::list_all(repository.client(), repository.keyring()),
     )
 }
 
@@ -92,7 +92,7 @@ pub fn of_view(repository: &Repository, earlier: Vec<Listed>) -> Result<Census, 
         repository,
         Default::default(),
         || Ok(Witnesses::default()),
-        || snapshot::list_again(repository.client(), repository.keyring(), earlier),
+        || listing::list_again(repository.client(), repository.keyring(), earlier),
     )
 }
 

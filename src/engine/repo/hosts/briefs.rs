@@ -69,7 +69,7 @@ impl Briefs {
         cached(repository, FILE)
     }
 
-    /// Like `snapshot::list_all`. `hosts` may have snapshots that the cache does not know.
+    /// Like `listing::list_all`. `hosts` may have snapshots that the cache does not know.
     pub fn list(
         &mut self,
         repository: &Repository,

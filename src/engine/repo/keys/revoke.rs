@@ -13,7 +13,7 @@ use crate::crypto::sign::PublicKey;
 use crate::repo::config::Config;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::open::Repository;
-use crate::repo::snapshot::{self, Snapshot, SnapshotError};
+use crate::repo::snapshot::{Snapshot, SnapshotError, listing};
 use crate::repo::validity::epoch::{Epoch, Step};
 use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::store::client::Client;
@@ -128,7 +128,7 @@ fn signed_by(
     ledger: &HashSet<SnapshotId>,
 ) -> Result<Vec<SnapshotId>, SnapshotError> {
     let mut signed = Vec::new();
-    for entry in snapshot::list_all(client, keyring)? {
+    for entry in listing::list_all(client, keyring)? {
         let Ok(snapshot) = entry.snapshot else { continue };
         let is_theirs =
             snapshot.signer.as_ref().is_some_and(|signer| epoch.closing.contains(&signer.public_key));

@@ -15,9 +15,8 @@ use crate::base::moment;
 use crate::base::time::Timestamp;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::snapshot::choose::name::{Base, Filter, SnapshotName};
-use crate::repo::snapshot::clock;
 use crate::repo::snapshot::made::{Dates, Made};
-use crate::repo::snapshot::{Snapshot, SnapshotError};
+use crate::repo::snapshot::{Snapshot, SnapshotError, clock, listing};
 use crate::repo::validity::visible;
 use crate::store::client::Client;
 use crate::text::format;
@@ -97,7 +96,7 @@ impl SnapshotList {
     pub fn read(client: &Client, keyring: &Keyring) -> Result<Self, SnapshotError> {
         keyring.meta_identities("listing snapshots")?;
         let (visibility, damage) = visible::Visibility::read_past_damage(client, keyring)?;
-        Ok(Self::of(&visibility, damage, super::list_all(client, keyring)?, |_| true)
+        Ok(Self::of(&visibility, damage, listing::list_all(client, keyring)?, |_| true)
             .confirm_missing(client, keyring))
     }
 
@@ -341,7 +340,7 @@ pub fn choose(
                 && name.job.is_none()
                 && Filter { machine: None, ..filter.clone() } == Filter::default() =>
         {
-            let (snapshot, damage) = visible::find_past_damage(client, keyring, digits)?;
+            let (snapshot, damage) = listing::find_past_damage(client, keyring, digits)?;
             Ok(Chosen { snapshot, note: None, warning: None, damage: damage.map(Skipped::damage) })
         }
         _ => {

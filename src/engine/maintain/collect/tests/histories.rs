@@ -20,10 +20,8 @@ use crate::maintain::collect::tests::world::World;
 use crate::repo::open::Repository;
 use crate::repo::read::damage;
 use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::snapshot::remembered;
-use crate::repo::snapshot::{Snapshot, object_key};
+use crate::repo::snapshot::{Snapshot, listing, object_key, remembered};
 use crate::repo::validity::forget::{self, New};
-use crate::repo::validity::visible;
 use crate::repo::wal::base;
 use crate::repo::wal::name::{Lsn, Stored, Summary, segment_name};
 use crate::store::BlockingStore as _;
@@ -225,7 +223,7 @@ impl History {
         one.harm = None;
         if one.is_owed() {
             let shown =
-                visible::find(&self.world.client(), self.world.keyring(), &one.snapshot.id.to_string());
+                listing::find(&self.world.client(), self.world.keyring(), &one.snapshot.id.to_string());
             assert!(shown.is_ok() && self.world.is_whole(&one.snapshot.id), "snapshot {at} does not restore");
         }
     }

@@ -15,9 +15,10 @@ use crate::maintain::collect::tests::stage::{Staged, failure};
 use crate::maintain::collect::tests::world::World;
 use crate::repo::open::Repository;
 use crate::repo::read::ReadError;
+use crate::repo::snapshot::listing;
 use crate::repo::snapshot::session::SessionError;
+use crate::repo::validity::epoch_store;
 use crate::repo::validity::forget::{self, DecisionKind, Decisions};
-use crate::repo::validity::{epoch_store, visible};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
@@ -197,7 +198,7 @@ fn a_snapshot_that_was_brought_back_stays_when_a_replica_returns_with_the_old_de
     for _ in 0..2 {
         world.collect(&world.plain(), Duration::ZERO).unwrap();
     }
-    assert_eq!(visible::list(&world.client(), world.keyring()).unwrap().len(), 1);
+    assert_eq!(listing::list(&world.client(), world.keyring()).unwrap().len(), 1);
     assert!(world.is_whole(&snapshot.id) && world.count("decisions/") == 0);
 }
 
@@ -213,7 +214,7 @@ fn a_snapshot_that_was_brought_back_stays_when_a_replica_returns_with_a_forget_t
     forget::decide(&client, world.keyring(), undo, world.clock.now()).unwrap();
     for repository in [without(&world, 0), without(&world, 0), world.plain(), world.plain(), world.plain()] {
         world.collect(&repository, Duration::ZERO).unwrap();
-        assert_eq!(visible::list(&world.client(), world.keyring()).unwrap().len(), 1);
+        assert_eq!(listing::list(&world.client(), world.keyring()).unwrap().len(), 1);
     }
     assert!(world.is_whole(&snapshot.id) && world.count("decisions/") == 0);
 }

@@ -26,11 +26,11 @@ use crate::repo::census::take;
 use crate::repo::keys::revoke::{RevokeError, revoke};
 use crate::repo::open::{OpenError, Repository};
 use crate::repo::read::damage::{self, KnownDamage};
-use crate::repo::snapshot::object_key;
 use crate::repo::snapshot::session::Session;
+use crate::repo::snapshot::{listing, object_key};
+use crate::repo::validity::epoch_store;
 use crate::repo::validity::forget::{self, DecisionKind, Decisions};
 use crate::repo::validity::visible::{Return, Visibility};
-use crate::repo::validity::{epoch_store, visible};
 use crate::store::client::Client;
 use crate::store::memory::MemoryStore;
 use crate::store::side::share::Share;
@@ -164,7 +164,7 @@ impl Run<'_> {
                 let _ = self.revoke(&repository);
                 continue;
             }
-            let Ok(listed) = visible::list(client, keyring) else { continue };
+            let Ok(listed) = listing::list(client, keyring) else { continue };
             if listed.is_empty() {
                 continue;
             }
@@ -251,7 +251,7 @@ impl Run<'_> {
             return Ok(());
         }
         let ledger = epoch_store::read_ledger(client, &newest.epoch)?;
-        let listed = visible::list(client, keyring)?;
+        let listed = listing::list(client, keyring)?;
         let all = ledger.iter().chain(listed.iter().map(|entry| &entry.id)).map(|id| id.0).collect();
         let ledger = epoch_store::write_list(client, newest.next, all)?;
         let epoch = epoch_store::successor(&newest, "here", now).close(&keys).revoke(ledger);
@@ -344,7 +344,7 @@ impl Run<'_> {
             assert_eq!(report.ending, Ending::Done);
         }
         self.look();
-        let shown = visible::list(&self.world.client(), self.world.keyring()).unwrap();
+        let shown = listing::list(&self.world.client(), self.world.keyring()).unwrap();
         assert_eq!(shown.len(), self.world.count("snapshots/"), "snapshots are left that nobody is shown");
         let known = self.world.known();
         let needed: std::collections::HashSet<_> =

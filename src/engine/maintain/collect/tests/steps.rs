@@ -13,10 +13,10 @@ use crate::pack::reader::pack_name;
 use crate::repo::open::OpenError;
 use crate::repo::read::damage::{self, BadPack, KnownDamage};
 use crate::repo::snapshot::session::SessionError;
-use crate::repo::snapshot::{self, Snapshot};
+use crate::repo::snapshot::{Snapshot, listing};
+use crate::repo::validity::epoch_store;
 use crate::repo::validity::forget::{self, DecisionKind, Decisions};
 use crate::repo::validity::visible::{Return, Visibility};
-use crate::repo::validity::{epoch_store, visible};
 use crate::store::BlockingStore as _;
 
 const PATIENT: Duration = Duration::from_secs(1 << 40);
@@ -35,7 +35,7 @@ fn what_only_a_forgotten_snapshot_needs_goes_and_all_else_stays() {
     world.forget(&repository, old.id).unwrap();
     let report = world.collect(&repository, PATIENT).unwrap();
     assert_eq!((report.ending, report.packs_deleted, report.snapshots_deleted), (Ending::Done, 2, 1));
-    let left = snapshot::list_all(&world.client(), world.keyring()).unwrap();
+    let left = listing::list_all(&world.client(), world.keyring()).unwrap();
     assert_eq!(left.iter().map(|entry| entry.id).collect::<Vec<_>>(), [new.id]);
     assert!(world.is_whole(&new.id));
     assert_eq!(world.count("decisions/"), 0, "a decision about what is gone goes too");
@@ -76,7 +76,7 @@ fn the_last_snapshot_forgotten_during_a_collection_leaves_no_data_without_a_reco
     assert_eq!(world.collect(&repository, PATIENT).unwrap().packs_deleted, 2);
     later.0.abandon();
     assert!(
-        world.count("snapshots/") > 0 && visible::list(&world.client(), world.keyring()).unwrap().is_empty()
+        world.count("snapshots/") > 0 && listing::list(&world.client(), world.keyring()).unwrap().is_empty()
     );
     assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, Ending::Done);
     assert_eq!((world.count("packs/"), world.count("snapshots/")), (0, 0));
@@ -92,7 +92,7 @@ fn a_backup_that_was_overtaken_is_not_acknowledged_and_never_shown() {
     assert_eq!(world.collect(&repository, IMPATIENT).unwrap().packs_deleted, 2);
     let error = world.finish(running.0, &running.1, &[1]).unwrap_err();
     assert!(matches!(error, SessionError::Overtaken), "{error}");
-    assert!(visible::list(&world.client(), world.keyring()).unwrap().is_empty());
+    assert!(listing::list(&world.client(), world.keyring()).unwrap().is_empty());
     // It starts over, and stores what was deleted.
     let again = world.back_up(&repository, &[1]).unwrap();
     assert!(world.is_whole(&again.id));
@@ -115,7 +115,7 @@ fn what_is_taken_back_before_the_end_of_a_collection_is_kept() {
     assert_eq!(answer(), Return::Undecided);
     assert_eq!(world.collect(&repository, IMPATIENT).unwrap().packs_deleted, 0);
     assert_eq!(answer(), Return::Back);
-    assert_eq!(visible::list(&client, keyring).unwrap().len(), 1);
+    assert_eq!(listing::list(&client, keyring).unwrap().len(), 1);
 }
 
 #[test]
@@ -291,7 +291,7 @@ fn a_writer_cannot_pass_its_snapshot_off_as_a_version_of_another() {
     let repository = world.plain();
     world.back_up(&repository, &[1]).unwrap();
     world.back_up(&world.writer("thief"), &[2]).unwrap();
-    let listed = visible::list(&world.client(), world.keyring()).unwrap();
+    let listed = listing::list(&world.client(), world.keyring()).unwrap();
     let [own, thiefs] = [0, 1].map(|at| listed[at].snapshot.as_ref().unwrap().clone());
     let origin = Some(own.original(repository.id()));
     let version = |of: &Snapshot, faults| Snapshot { origin, faults, id: thiefs.id, ..of.clone() };

@@ -13,7 +13,9 @@ use crate::repo::keys::keyring::Keyring;
 use crate::repo::layout::host_for_key;
 use crate::repo::snapshot::made::Dates;
 use crate::repo::snapshot::newest::{MANY, NewestNote};
-use crate::repo::snapshot::{self, Listed, Machine, Snapshot, SnapshotError, belongs, parse_key, spares};
+use crate::repo::snapshot::{
+    self, Listed, Machine, Snapshot, SnapshotError, belongs, listing, parse_key, spares,
+};
 use crate::repo::validity::visible::Visibility;
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
@@ -104,7 +106,7 @@ impl<'a> RecordReader<'a> {
         let (unread, lacks_hosts) = match own.flatten() {
             Some(own) => (own, true),
             None => {
-                let mut all = snapshot::stored(client, keyring)?;
+                let mut all = listing::stored(client, keyring)?;
                 let is_narrowed = !hosts.is_empty() && all.len() >= MANY;
                 // A share that ignores case lists a folder as it was first spelled.
                 let is_wanted =

@@ -1,0 +1,109 @@
+//! Lists and finds snapshots in a store.
+//!
+//! That takes the census's records, which say whether a lone spare counts. They are about snapshots in turn, so this
+//! module stands above both.
+
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::snapshot::{self, Listed, Snapshot, SnapshotError, read_listed, spares};
+use crate::repo::validity::visible::{Visibility, among};
+use crate::store::ObjectMeta;
+use crate::store::client::Client;
+use crate::store::kind::ObjectKind;
+
+/// The objects of all records, with those that spares stand in for.
+pub fn stored(client: &Client, keyring: &Keyring) -> Result<Vec<ObjectMeta>, SnapshotError> {
+    spares::list(client, keyring, ObjectKind::Snapshot.prefix()).map_err(SnapshotError::Store)
+}
+
+/// All stored snapshots, including forgotten and void ones; damaged ones at the end.
+pub fn list_all(client: &Client, keyring: &Keyring) -> Result<Vec<Listed>, SnapshotError> {
+    list_again(client, keyring, Vec::new())
+}
+
+/// Like [`list_all`], but reuses the intact records of an `earlier` listing that are still stored.
+pub fn list_again(
+    client: &Client,
+    keyring: &Keyring,
+    earlier: Vec<Listed>,
+) -> Result<Vec<Listed>, SnapshotError> {
+    keyring.meta_identities("listing snapshots")?;
+    read_listed(client, keyring, stored(client, keyring)?, earlier)
+}
+
+/// The visible snapshots, oldest first; damaged ones at the end.
+pub fn list(client: &Client, keyring: &Keyring) -> Result<Vec<Listed>, SnapshotError> {
+    keyring.meta_identities("listing snapshots")?;
+    Ok(list_by(&Visibility::read(client, keyring)?, client, keyring)?.0)
+}
+
+/// Like [`list`], but also returns the host of each snapshot that is void because its key was removed.
+pub fn list_by(
+    visibility: &Visibility,
+    client: &Client,
+    keyring: &Keyring,
+) -> Result<(Vec<Listed>, Vec<String>), SnapshotError> {
+    Ok(among(visibility, list_all(client, keyring)?))
+}
+
+/// Finds the only snapshot whose id starts with the hexadecimal digits `spec`, and reads only its record.
+pub fn find(client: &Client, keyring: &Keyring, spec: &str) -> Result<Snapshot, SnapshotError> {
+    Ok(find_past_damage(client, keyring, spec)?.0)
+}
+
+/// Like [`find`], and says if a lost epoch record leaves it open whether the snapshot is void.
+pub fn find_past_damage(
+    client: &Client,
+    keyring: &Keyring,
+    spec: &str,
+) -> Result<(Snapshot, Option<String>), SnapshotError> {
+    keyring.meta_identities("opening a snapshot")?;
+    let not_found = || SnapshotError::NotFound { spec: spec.to_owned() };
+    if spec.len() < 4 || !spec.bytes().all(|b| b.is_ascii_hexdigit()) {
+        return Err(not_found());
+    }
+    let wanted = spec.to_ascii_lowercase();
+    let (visibility, epoch_damage) = Visibility::read_past_damage(client, keyring)?;
+    if let Some(snapshot) = find_in_ledger(client, keyring, &visibility, &wanted) {
+        return Ok((snapshot, epoch_damage));
+    }
+    let objects = snapshot::objects(stored(client, keyring)?);
+    let mut matches: Vec<Snapshot> = Vec::new();
+    let mut damaged = None;
+    for (key, host, id) in &objects {
+        if !id.to_string().starts_with(&wanted) {
+            continue;
+        }
+        match snapshot::read_object(client, keyring, key, host, id).1 {
+            Ok(snapshot) => matches.push(snapshot),
+            Err(error) => damaged = Some((*id, error)),
+        }
+    }
+    matches.retain(|snapshot| visibility.shows(snapshot));
+    damaged = damaged.filter(|(id, _)| !visibility.decisions.is_forgotten(id));
+    match (matches.len(), damaged) {
+        (0, Some((_, error))) => Err(error),
+        (0, None) => Err(not_found()),
+        (1, None) => Ok((matches.remove(0), epoch_damage)),
+        (count, damaged) => Err(SnapshotError::Ambiguous {
+            spec: spec.to_owned(),
+            count: count + usize::from(damaged.is_some()),
+        }),
+    }
+}
+
+/// Finds a snapshot without a listing. With fewer than eight `digits`, a later one might begin with them too.
+fn find_in_ledger(
+    client: &Client,
+    keyring: &Keyring,
+    visibility: &Visibility,
+    digits: &str,
+) -> Option<Snapshot> {
+    let start = u32::from_str_radix(digits.get(..8)?, 16).ok()?.to_be_bytes();
+    let mut ids =
+        visibility.ledger.iter().filter(|id| id.0.starts_with(&start) && id.to_string().starts_with(digits));
+    let id = ids.next().filter(|_| ids.next().is_none())?;
+    let note = visibility.newest_note(client, keyring)?;
+    let host = note.host_of(id)?;
+    let read = snapshot::read_object(client, keyring, &snapshot::object_key(host, id).ok()?, host, id).1;
+    read.ok().filter(|snapshot| visibility.shows(snapshot))
+}
