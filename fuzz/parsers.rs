@@ -21,7 +21,7 @@ use lifeboat::crypto::sealed;
 use lifeboat::crypto::sign::{SigningKey, signature_to_text};
 use lifeboat::crypto::x25519::{Identity, Recipient};
 use lifeboat::database::mysql::split::{Contents, Split};
-use lifeboat::database::rdb::Rdb;
+use lifeboat::database::redis::rdb::Rdb;
 use lifeboat::index::run_writer::{Keep, Source, make_run};
 use lifeboat::index::segment::{decode_segment, encode_segment};
 use lifeboat::pack::directory::{Directory, TRAILER_BYTES, Trailer};

@@ -18,7 +18,6 @@ pub mod command;
 pub mod manifest;
 pub mod mysql;
 pub mod postgres;
-pub mod rdb;
 pub mod redis;
 pub mod resident;
 pub mod restore;

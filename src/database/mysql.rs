@@ -16,6 +16,7 @@
 pub mod compare;
 mod exact;
 pub mod hazards;
+pub mod load;
 mod programs;
 mod rights;
 mod schema;

@@ -15,6 +15,7 @@
 //!
 //! Nothing is converted to another encoding, because not every byte survives the way there and back.
 
+pub mod load;
 pub mod records;
 mod rights;
 pub mod roles;

@@ -10,6 +10,9 @@
 //!
 //! Each shard of a cluster is fetched from its primary, one after the other.
 
+pub mod load;
+pub mod rdb;
+
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -18,7 +21,7 @@ use std::time::{Duration, Instant};
 use crate::database::caveats;
 use crate::database::client::{Source, fault, file};
 use crate::database::manifest::{Database, Manifest};
-use crate::database::rdb::Rdb;
+use crate::database::redis::rdb::Rdb;
 use crate::database::spec::Server;
 use crate::repo::snapshot::attachment::{AttachedFile, Attachment, ContributeError, Sink};
 use crate::sys::command::Invocation;

@@ -5,33 +5,26 @@
 //! under a temporary name, checked against the results recorded with the dump, and then renamed. A failure or
 //! interruption before the rename leaves the old data unchanged.
 
-mod cluster;
-mod files;
-mod mysql;
-mod postgres;
+pub mod files;
 
-mod redis;
-mod request;
-mod sqlite;
+pub mod request;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::base::hex;
 use crate::database::cluster::PLACE;
 use crate::database::manifest::{Database, Manifest};
+use crate::database::postgres::load;
 use crate::repo::snapshot::attachment::{AttachedFile, Attachment};
 use crate::repo::snapshot::engine::Engine;
+use crate::repo::wal::locate::Stop;
 use crate::system::action::task::{DumpTask, Task};
 use crate::system::action::{Action, Check, CommandLine, Operation, Stage, Stdin};
 use crate::system::container::inside::Inside;
 
-pub use crate::database::restore::cluster::ClusterRequest;
-
 /// The longest name to which a temporary suffix can be added: servers allow 63 bytes.
 const STAGED_MAX_BYTES: usize = 44;
-
-/// The end of the message about a tablespace that cannot be created.
-const WITHOUT_SPACES: &str = "databases are loaded into the server's default tablespace instead";
 
 /// The destination of a restored database. Missing values are taken from the attachment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -84,7 +77,7 @@ pub struct Target {
 #[error("{0}")]
 pub struct RestoreError(pub String);
 
-fn wrong<T>(what: impl Into<String>) -> Result<T, RestoreError> {
+pub fn wrong<T>(what: impl Into<String>) -> Result<T, RestoreError> {
     Err(RestoreError(what.into()))
 }
 
@@ -144,7 +137,7 @@ pub fn presence(attachment: &Attachment, target: &Target) -> Vec<Presence> {
         let action = restore.action(Task::Find(database.clone()), title, &[], vec![command.clone()]);
         let action = Action { check: Some(Check::Prints { command, text: "1".into() }), ..action };
         Presence {
-            is_common: is_postgres && postgres::is_common(&database),
+            is_common: is_postgres && load::is_common(&database),
             database,
             action: target.placed(action),
         }
@@ -153,7 +146,7 @@ pub fn presence(attachment: &Attachment, target: &Target) -> Vec<Presence> {
 }
 
 impl Target {
-    fn completed(&self, attachment: &Attachment, engine: Engine) -> Self {
+    pub fn completed(&self, attachment: &Attachment, engine: Engine) -> Self {
         let mut target = self.clone();
         if target.is_ours {
             return target;
@@ -193,17 +186,17 @@ impl Target {
         Some(Inside { account: self.run_as.clone().or(inside.account), ..inside })
     }
 
-    fn is_rehearsal(&self) -> bool {
+    pub fn is_rehearsal(&self) -> bool {
         self.is_ours && !self.is_lasting
     }
 
-    fn placed(&self, mut action: Action) -> Action {
+    pub fn placed(&self, mut action: Action) -> Action {
         action.commands_mut().for_each(|command| command.container.clone_from(&self.container));
         action
     }
 
     /// Whether `dir`, where the backup found its programs, has those for a load on this machine.
-    fn has_client(&self, dir: &str, engine: Engine) -> bool {
+    pub fn has_client(&self, dir: &str, engine: Engine) -> bool {
         let root = self.chroot.as_deref().unwrap_or_default();
         let has = |program: &str| Path::new(&format!("{root}{dir}/{program}")).is_file();
         match engine {
@@ -217,7 +210,7 @@ impl Target {
     }
 
     /// Builds a command that runs `program` with the target's account and paths.
-    fn command<'w>(&self, program: &str, words: impl IntoIterator<Item = &'w str>) -> CommandLine {
+    pub fn command<'w>(&self, program: &str, words: impl IntoIterator<Item = &'w str>) -> CommandLine {
         let program = match &self.bin_dir {
             Some(dir) => format!("{}/{program}", dir.trim_end_matches('/')),
             None => program.to_owned(),
@@ -230,7 +223,7 @@ impl Target {
     }
 
     /// A short shell script; `words` are its parameters, never inserted into its text.
-    fn script(&self, script: &str, words: &[&str]) -> CommandLine {
+    pub fn script(&self, script: &str, words: &[&str]) -> CommandLine {
         let mut command =
             CommandLine::new(["sh", "-c", script, "sh"].into_iter().chain(words.iter().copied()));
         command.chroot = self.chroot.clone();
@@ -238,7 +231,7 @@ impl Target {
     }
 
     /// Fails unless `command`, which reads no input, prints exactly `text`.
-    fn must_print(&self, command: &CommandLine, text: &str) -> CommandLine {
+    pub fn must_print(&self, command: &CommandLine, text: &str) -> CommandLine {
         let script = "expected=$1; shift; found=$(\"$@\") || exit 1; [ \"$found\" = \"$expected\" ] || \
                       { shift $(($# - 1)); echo \"expected $expected, found $found: $1\" >&2; exit 1; }";
         let words: Vec<&str> = std::iter::once(text).chain(command.argv.iter().map(String::as_str)).collect();
@@ -248,37 +241,37 @@ impl Target {
     }
 
     /// `--flag=value` for each value that is set.
-    fn flags(&self, flags: &[(&str, &Option<String>)]) -> Vec<String> {
+    pub fn flags(&self, flags: &[(&str, &Option<String>)]) -> Vec<String> {
         let options_given =
             flags.iter().filter_map(|(flag, value)| Some(format!("{flag}={}", value.as_ref()?)));
         options_given.collect()
     }
 }
 
-struct Restore<'a> {
-    attachment: &'a Attachment,
-    manifest: Option<&'a Manifest>,
-    target: &'a Target,
-    engine: Engine,
+pub struct Restore<'a> {
+    pub attachment: &'a Attachment,
+    pub manifest: Option<&'a Manifest>,
+    pub target: &'a Target,
+    pub engine: Engine,
 }
 
 impl Restore<'_> {
-    fn entry(&self, file: &str) -> Stdin {
+    pub fn entry(&self, file: &str) -> Stdin {
         Stdin::Entry(format!("{}/{file}", self.attachment.path))
     }
 
-    fn files(&self, role: &str) -> impl Iterator<Item = &AttachedFile> {
+    pub fn files(&self, role: &str) -> impl Iterator<Item = &AttachedFile> {
         self.attachment.files.iter().filter(move |file| file.role == role)
     }
 
-    fn file(&self, role: &str) -> Result<&str, RestoreError> {
+    pub fn file(&self, role: &str) -> Result<&str, RestoreError> {
         match self.files(role).next() {
             Some(file) => Ok(&file.path),
             None => wrong(format!("{} holds no {role}: the dump is incomplete", self.attachment.name)),
         }
     }
 
-    fn action(&self, task: Task, title: String, needs: &[Task], commands: Vec<CommandLine>) -> Action {
+    pub fn action(&self, task: Task, title: String, needs: &[Task], commands: Vec<CommandLine>) -> Action {
         let name = &self.attachment.name;
         let compared = if let Task::Verify(database) = &task { self.expectations(database) } else { None };
         let recorded = if let Task::Verify(database) = &task { self.described_as(database) } else { None };
@@ -300,18 +293,18 @@ impl Restore<'_> {
     }
 
     /// The action that writes the dump to the file `path`.
-    fn place(&self, path: &str, title: String, commands: Vec<CommandLine>) -> Action {
+    pub fn place(&self, path: &str, title: String, commands: Vec<CommandLine>) -> Action {
         let writes = self.target.chroot.is_none().then(|| path.to_owned());
         Action { writes, ..self.action(Task::Whole, title, &[], commands) }
     }
 
     /// What the manifest says of the dump's `database`.
-    fn described_as(&self, database: &str) -> Option<&Database> {
+    pub fn described_as(&self, database: &str) -> Option<&Database> {
         self.manifest?.databases.iter().find(|one| one.name == database)
     }
 
     /// The same, if it has queries. They are about the whole database, so they do not apply to single tables.
-    fn expectations(&self, database: &str) -> Option<&Database> {
+    pub fn expectations(&self, database: &str) -> Option<&Database> {
         self.described_as(database).filter(|one| !one.expect.is_empty() && self.target.tables.is_empty())
     }
 }
@@ -337,7 +330,7 @@ pub fn touches_nothing(task: &Task) -> bool {
         | Task::Verify(_)
         | Task::Wait
         | Task::Trial(_) => true,
-        Task::Load(name) => !postgres::is_common(name),
+        Task::Load(name) => !load::is_common(name),
         _ => false,
     }
 }
@@ -347,31 +340,31 @@ pub fn completes<'t>(task: &'t Task, actions: &[Action]) -> Option<&'t str> {
     let is_placed = |name: &String| actions.iter().any(|one| one.task() == Some(&Task::Place(name.clone())));
     match task {
         Task::Place(name) => Some(name),
-        Task::Load(name) if postgres::is_common(name) && !is_placed(name) => Some(name),
+        Task::Load(name) if load::is_common(name) && !is_placed(name) => Some(name),
         _ => None,
     }
 }
 
 /// The names of a database during its restore.
-struct Stages {
+pub struct Stages {
     /// The name in the dump, by which tasks and the manifest know the database.
-    source: String,
+    pub source: String,
     /// The name that it has in the end.
-    name: String,
+    pub name: String,
     /// The common prefix of the temporary names below.
-    prefix: String,
+    pub prefix: String,
     /// The name while the database is being loaded.
-    loading: String,
+    pub loading: String,
     /// The name once the load is complete.
-    loaded: String,
+    pub loaded: String,
     /// The name under which a load with known errors is kept.
-    flawed: String,
+    pub flawed: String,
     /// The name under which the replaced data is temporarily kept.
-    old: String,
+    pub old: String,
 }
 
 impl Restore<'_> {
-    fn stages(&self, source: &str) -> Stages {
+    pub fn stages(&self, source: &str) -> Stages {
         let name = self.target.rename.as_deref().unwrap_or(source);
         let short = if name.len() <= STAGED_MAX_BYTES {
             name.to_owned()
@@ -392,6 +385,20 @@ impl Restore<'_> {
         let (loading, old) = (format!("{prefix}loading"), format!("{prefix}old"));
         Stages { source: source.to_owned(), name: name.to_owned(), loading, loaded, flawed, old, prefix }
     }
+}
+
+/// What is asked of a base backup, apart from its data directory.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClusterRequest {
+    /// Where the replay of the archived log stops; `None` to restore the backup itself.
+    pub stop: Option<Stop>,
+    /// True if the data directory and the host are those of the original.
+    pub succeeds_original: bool,
+    pub is_standby: bool,
+    /// Write only what differs into the cluster that is replaced.
+    pub is_delta: bool,
+    pub map: BTreeMap<String, String>,
+    pub settings: BTreeMap<String, String>,
 }
 
 #[cfg(test)]

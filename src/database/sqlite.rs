@@ -8,6 +8,8 @@
 //! local copy, not for compression and upload, and in WAL mode they do not wait at all. The integrity check
 //! runs on the copy, so it blocks nobody.
 
+pub mod load;
+
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;

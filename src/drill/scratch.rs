@@ -10,13 +10,13 @@ use crate::drill::error::DrillError;
 use crate::drill::saved;
 use crate::plan::artefact::Target;
 use crate::plan::file::model::TargetKind;
-use crate::plan::look::PATH;
 use crate::plan::sandbox::{self, Removal};
 use crate::sys::command::{Input, Invocation};
 use crate::sys::disk::{Disk, disks};
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
 use crate::sys::lock::{Lock, LockError};
+use crate::system::programs::PATH;
 
 const DETACH: &str = include_str!("detach.sh");
 /// Maximum size of the file that lists scratch directories.

@@ -14,12 +14,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::plan::artefact::{Content, Disk as Target};
 use crate::plan::error::PlanError;
-use crate::plan::look::PATH;
 use crate::sys::child::Ending;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::disk::{self, Disk, Use};
 use crate::sys::process;
 use crate::system::action::{DiskIdentity, Place, SCRATCH, same_number};
+use crate::system::programs::PATH;
 
 /// Timeout for probing a disk for signatures.
 const PROBE_LIMIT: Duration = Duration::from_secs(60);

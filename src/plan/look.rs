@@ -14,22 +14,14 @@ use crate::repo::snapshot::engine::Engine;
 use crate::sys::error::SysError;
 use crate::sys::space::free;
 use crate::system::action::{Check, CommandLine, Operation, Place, TargetDisk};
+use crate::system::programs::find_program;
 
-/// The search path for programs, also used by the commands of the plan.
-pub const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /// Maximum overhead per file: its inode and the unused part of its last block.
 const ENTRY_BYTES: u64 = 4096;
 /// How many times larger a dump becomes when loaded, with tables, indexes and write-ahead log.
 pub const LOADED_TIMES: u64 = 3;
 /// The fraction of an image's size that is sure to be available for files.
 const IMAGE_SHARE: f64 = 0.92;
-
-pub fn find_program(name: &str) -> Option<PathBuf> {
-    if name.contains('/') {
-        return Some(PathBuf::from(name)).filter(|path| path.is_file());
-    }
-    PATH.split(':').map(|dir| Path::new(dir).join(name)).find(|path| path.is_file())
-}
 
 /// PostgreSQL's program directories, as the text before and after the major version.
 const POSTGRES_HOMES: [(&str, &str); 2] = [("/usr/lib/postgresql/", "/bin"), ("/usr/pgsql-", "/bin")];

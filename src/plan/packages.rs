@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::plan::look::find_program;
+use crate::system::programs::find_program;
 
 /// The package managers, and the start of their commands.
 const MANAGERS: [(&str, &str); 4] = [

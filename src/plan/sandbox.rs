@@ -112,7 +112,7 @@ impl Confinement {
         let mut command = Command::new("unshare");
         command.args(words).args(["--propagation", "private", "--", "/bin/sh", "-c", HOLD, "sh"]);
         command.args(programs.flat_map(hidden_parts).collect::<BTreeSet<_>>());
-        command.env_clear().env("PATH", crate::plan::look::PATH).env("ROOT", root);
+        command.env_clear().env("PATH", crate::system::programs::PATH).env("ROOT", root);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut holder = command.spawn().map_err(|error| failed(format!("unshare: {error}")))?;
         let (Some(stdin), Some(stdout)) = (holder.stdin.take(), holder.stdout.take()) else {

@@ -7,10 +7,10 @@ use std::path::Path;
 
 use crate::app::context::Context;
 use crate::app::exit::Failure;
-use crate::plan::look::PATH;
 use crate::repo::snapshot::engine::Engine;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::process::is_root;
+use crate::system::programs::PATH;
 
 /// Databases in a new cluster: `postgres` and two templates.
 const POSTGRES_OWN: usize = 3;

@@ -12,5 +12,6 @@ pub mod diff;
 pub mod freeze;
 pub mod model;
 pub mod parse;
+pub mod programs;
 pub mod rebuild;
 pub mod volume;

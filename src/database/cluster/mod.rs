@@ -10,6 +10,7 @@ pub mod archiver;
 pub mod configuration;
 pub mod home;
 pub mod layout;
+pub mod load;
 pub mod recover;
 mod save;
 

@@ -12,7 +12,7 @@ if [ -e "$1" ]; then
 fi"#;
 
 impl Restore<'_> {
-    pub(super) fn program(&self) -> Result<Vec<Action>, RestoreError> {
+    pub fn program(&self) -> Result<Vec<Action>, RestoreError> {
         let target = self.target;
         if target.resumes {
             return wrong(
@@ -43,7 +43,7 @@ impl Restore<'_> {
     }
 
     /// Commands that fail if `path` exists; empty if it may be replaced.
-    pub(super) fn unless_there(&self, path: &str) -> Vec<CommandLine> {
+    pub fn unless_there(&self, path: &str) -> Vec<CommandLine> {
         if self.target.replace {
             Vec::new()
         } else {
@@ -51,12 +51,12 @@ impl Restore<'_> {
         }
     }
 
-    pub(super) fn as_owner(&self, command: CommandLine) -> CommandLine {
+    pub fn as_owner(&self, command: CommandLine) -> CommandLine {
         CommandLine { user: self.target.run_as.clone(), ..command }
     }
 }
 
 /// The temporary name of a file before it is moved to `path`.
-pub(super) fn beside(path: &str) -> String {
+pub fn beside(path: &str) -> String {
     format!("{path}.lifeboat-restore")
 }

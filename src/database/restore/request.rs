@@ -1,7 +1,7 @@
 //! Which databases of a dump a request means, and whether their engine can do what it asks.
 
-use crate::database::restore::ClusterRequest;
-use crate::database::restore::{Restore, RestoreError, postgres, wrong};
+use crate::database::postgres::load;
+use crate::database::restore::{ClusterRequest, Restore, RestoreError, wrong};
 use crate::database::spec::is_unfinished;
 use crate::repo::snapshot::attachment::AttachedFile;
 use crate::repo::snapshot::engine::Engine;
@@ -30,7 +30,7 @@ fn abilities(engine: Engine) -> &'static [Ability] {
 
 impl Restore<'_> {
     /// Refuses an option that the engine would otherwise ignore.
-    pub(super) fn admit_request(&self) -> Result<(), RestoreError> {
+    pub fn admit_request(&self) -> Result<(), RestoreError> {
         let (target, engine) = (self.target, self.engine.name());
         for (is_asked, ability, what) in [
             (target.rename.is_some(), Ability::Rename, "under another name (--as); --to names another place"),
@@ -64,7 +64,7 @@ impl Restore<'_> {
     }
 
     /// The dumps to load, for engines with one file per database. Exactly one for `rename` and `tables`.
-    pub(super) fn chosen(&self) -> Result<Vec<&AttachedFile>, RestoreError> {
+    pub fn chosen(&self) -> Result<Vec<&AttachedFile>, RestoreError> {
         let (what, only) = (&self.attachment.name, &self.target.databases);
         let there: Vec<&str> = self.files("dump").map(|file| file.subject.as_str()).collect();
         if let Some(name) = only.iter().find(|name| !there.contains(&name.as_str())) {
@@ -79,7 +79,7 @@ impl Restore<'_> {
             return Ok(wanted);
         }
         if self.engine == Engine::Postgres && only.is_empty() && wanted.len() > 1 {
-            wanted.retain(|file| !postgres::is_common(&file.subject));
+            wanted.retain(|file| !load::is_common(&file.subject));
         }
         if wanted.len() != 1 {
             return wrong(format!(

@@ -10,7 +10,6 @@ use serde_json::{Value, json};
 
 use crate::base::monitor::Interrupt;
 use crate::drill::error::DrillError;
-use crate::plan::look::find_program;
 use crate::plan::packages::UEFI_FIRMWARE;
 use crate::sys::child::Ending;
 use crate::sys::command::{Input, Invocation};
@@ -18,6 +17,7 @@ use crate::sys::dialogue::Dialogue;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, read_bounded};
 use crate::sys::process;
+use crate::system::programs::find_program;
 
 const PROGRAM: &str = "qemu-system-x86_64";
 /// Files in the machine's directory.

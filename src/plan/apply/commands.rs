@@ -11,12 +11,12 @@ use crate::plan::artefact::Step;
 use crate::plan::error::StepError;
 use crate::plan::files::reading;
 use crate::plan::load::{Inherited, LoadError, Surroundings};
-use crate::plan::look::PATH;
 use crate::plan::sandbox::Confinement;
 use crate::repo::snapshot::{Snapshot, listing};
 use crate::sys::command::{Cut, Finished, Input, Invocation};
 use crate::sys::process::with_variables;
 use crate::system::action::{CommandLine, Stdin};
+use crate::system::programs::PATH;
 
 /// Holds the plan id in the environment of each command and its child processes.
 pub const PLAN_VARIABLE: &str = "LIFEBOAT_PLAN";

@@ -104,7 +104,7 @@ mv -fT -- "$part" "$file"
 [ -z "$append" ] || mv -fT -- "$new" "$dir/${append%/*}""#;
 
 impl Restore<'_> {
-    pub(super) fn redis(&self) -> Result<Vec<Action>, RestoreError> {
+    pub fn redis(&self) -> Result<Vec<Action>, RestoreError> {
         let target = self.target;
         let Some(path) = target.path.as_deref() else {
             return wrong("a Redis database is restored to its server's directory: say which with --to");

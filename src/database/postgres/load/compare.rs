@@ -4,9 +4,9 @@
 //! loaded data are printed by `psql` and not by `pg_dump`, which refuses servers newer than itself.
 
 use crate::database::manifest::{Database, POSTGRES_TABLES};
+use crate::database::postgres::load::major;
 use crate::database::postgres::records;
 use crate::database::postgres::roles::literal;
-use crate::database::restore::postgres::major;
 use crate::database::restore::{Restore, Stages};
 use crate::repo::snapshot::attachment::AttachedFile;
 use crate::system::action::contents::Format;

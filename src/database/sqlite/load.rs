@@ -83,7 +83,7 @@ mv -f -- "$into" "$part"
 "#;
 
 impl Restore<'_> {
-    pub(super) fn sqlite(&self) -> Result<Vec<Action>, RestoreError> {
+    pub fn sqlite(&self) -> Result<Vec<Action>, RestoreError> {
         let target = self.target;
         // Older snapshots have SQL text.
         let copy = self.files(COPY).next();

@@ -1,8 +1,8 @@
 //! The actions for what belongs to a whole PostgreSQL server: roles and tablespaces.
 
+use crate::database::postgres::load::{COMMON, MAKE_ROLES};
 use crate::database::postgres::roles::KEPT;
-use crate::database::restore::postgres::{COMMON, MAKE_ROLES};
-use crate::database::restore::{Restore, WITHOUT_SPACES};
+use crate::database::restore::Restore;
 use crate::repo::snapshot::attachment::AttachedFile;
 use crate::system::action::task::Task;
 use crate::system::action::{Action, CommandLine};
@@ -67,3 +67,6 @@ impl Restore<'_> {
         Some(self.action(Task::RolesKept, title.into(), &[Task::Roles], vec![command]))
     }
 }
+
+/// The end of the message about a tablespace that cannot be created.
+pub const WITHOUT_SPACES: &str = "databases are loaded into the server's default tablespace instead";

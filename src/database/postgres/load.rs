@@ -25,17 +25,17 @@ use crate::system::action::{Action, Check, CommandLine, Fallback};
 /// The maintenance database, which always exists and is used for connecting.
 const COMMON: &str = "postgres";
 
-const SERVER: &str = include_str!("postgres/server.sh");
-const ARCHIVE: &str = include_str!("postgres/archive.sh");
-const MAKE_ROLES: &str = include_str!("postgres/make_roles.sh");
-const DESCRIBE: &str = include_str!("postgres/describe.sh");
-const CHOOSE: &str = include_str!("postgres/choose.sh");
-const DROP: &str = include_str!("postgres/drop.sh");
-const LOAD: &str = include_str!("postgres/load.sh");
-const FILL: &str = include_str!("postgres/fill.sh");
-const TABLES: &str = include_str!("postgres/tables.sh");
-const OBJECTS: &str = include_str!("postgres/objects.sh");
-const PLACE: &str = include_str!("postgres/place.sh");
+const SERVER: &str = include_str!("load/server.sh");
+const ARCHIVE: &str = include_str!("load/archive.sh");
+const MAKE_ROLES: &str = include_str!("load/make_roles.sh");
+const DESCRIBE: &str = include_str!("load/describe.sh");
+const CHOOSE: &str = include_str!("load/choose.sh");
+const DROP: &str = include_str!("load/drop.sh");
+const LOAD: &str = include_str!("load/load.sh");
+const FILL: &str = include_str!("load/fill.sh");
+const TABLES: &str = include_str!("load/tables.sh");
+const OBJECTS: &str = include_str!("load/objects.sh");
+const PLACE: &str = include_str!("load/place.sh");
 
 /// Fails if the query on standard input finds databases.
 const NONE_EXISTS: &str = r#"
@@ -48,7 +48,7 @@ pub fn is_common(name: &str) -> bool {
 }
 
 impl Restore<'_> {
-    pub(super) fn postgres(&self) -> Result<Vec<Action>, RestoreError> {
+    pub fn postgres(&self) -> Result<Vec<Action>, RestoreError> {
         if let Some(name) = self.target.rename.as_deref().filter(|name| is_common(name)) {
             return wrong(format!("every server has a database {name}: choose another name with --as"));
         }
@@ -157,7 +157,7 @@ impl Restore<'_> {
     }
 
     /// Prints 1 if the server has the database `name` or, for one that every server has, anything in it.
-    pub(super) fn postgres_has(&self, name: &str) -> CommandLine {
+    pub fn postgres_has(&self, name: &str) -> CommandLine {
         if is_common(name) {
             self.psql(name).reads(has_objects())
         } else {

@@ -1,7 +1,5 @@
 //! The action that restores a base backup of PostgreSQL, and replays the log on it if that is asked for.
 
-use std::collections::BTreeMap;
-
 use crate::database::cluster::{PLACE, TAR};
 use crate::database::restore::{Restore, RestoreError, wrong};
 use crate::repo::wal::base::has_window;
@@ -9,22 +7,8 @@ use crate::repo::wal::locate::Stop;
 use crate::system::action::recovery::{Occupant, Purpose, Recovery, Replay};
 use crate::system::action::{Action, Operation};
 
-/// What is asked of a base backup, apart from its data directory.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ClusterRequest {
-    /// Where the replay of the archived log stops; `None` to restore the backup itself.
-    pub stop: Option<Stop>,
-    /// True if the data directory and the host are those of the original.
-    pub succeeds_original: bool,
-    pub is_standby: bool,
-    /// Write only what differs into the cluster that is replaced.
-    pub is_delta: bool,
-    pub map: BTreeMap<String, String>,
-    pub settings: BTreeMap<String, String>,
-}
-
 impl Restore<'_> {
-    pub(super) fn base(&self) -> Result<Vec<Action>, RestoreError> {
+    pub fn base(&self) -> Result<Vec<Action>, RestoreError> {
         let (target, request) = (self.target, &self.target.cluster);
         let is_tar = self.files(TAR).next().is_some();
         let role = if is_tar { TAR } else { PLACE };

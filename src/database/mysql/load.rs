@@ -76,7 +76,7 @@ printf '%s\n' "$errors" >&2
 exit "$status""#;
 
 impl Restore<'_> {
-    pub(super) fn mysql(&self) -> Result<Vec<Action>, RestoreError> {
+    pub fn mysql(&self) -> Result<Vec<Action>, RestoreError> {
         let dumps = self.chosen()?;
         let stages: Vec<Stages> = dumps.iter().map(|file| self.stages(&file.subject)).collect();
         let mut actions = vec![self.mysql_begin(&stages)];
@@ -211,7 +211,7 @@ impl Restore<'_> {
     }
 
     /// Prints 1 if the server has the database `name`.
-    pub(super) fn mysql_has(&self, name: &str) -> CommandLine {
+    pub fn mysql_has(&self, name: &str) -> CommandLine {
         let query = "SELECT COUNT(*) > 0 FROM information_schema.schemata WHERE schema_name";
         self.mysql_client(None).reads(format!("{query} = {};\n", literal(name)))
     }

@@ -1,0 +1,13 @@
+//! Where this machine's programs are looked for, whatever the caller's `PATH` is.
+
+use std::path::{Path, PathBuf};
+
+/// The search path for programs, also used by the commands of the plan.
+pub const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+pub fn find_program(name: &str) -> Option<PathBuf> {
+    if name.contains('/') {
+        return Some(PathBuf::from(name)).filter(|path| path.is_file());
+    }
+    PATH.split(':').map(|dir| Path::new(dir).join(name)).find(|path| path.is_file())
+}
