@@ -3,8 +3,12 @@
 //! The program is responsible for the dump's consistency; Lifeboat checks that the program succeeded.
 
 use crate::database::client::{Source, file};
+use crate::database::driver::{Driver, Facts};
 use crate::database::manifest::{Database, Manifest};
+use crate::database::restore::{Restore, RestoreError, wrong};
 use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use crate::system::action::Action;
+use crate::system::action::task::Task;
 
 impl Source {
     pub(super) fn dump_output(
@@ -35,5 +39,59 @@ impl Source {
             ..Database::default()
         });
         manifest.put(sink)
+    }
+}
+
+impl Restore<'_> {
+    fn program(&self) -> Result<Vec<Action>, RestoreError> {
+        let target = self.target;
+        if target.resumes {
+            return wrong(
+                "loading was interrupted, so the dump may be partly loaded: check the database first",
+            );
+        }
+        if target.path.is_some() && target.program.is_empty() {
+            return wrong(
+                "--to cannot redirect the program that loads this dump: name another one after `--`",
+            );
+        }
+        let file = self.file("dump")?;
+        let recorded = self.attachment.details.get("restore").map(String::as_str).unwrap_or("[]");
+        let words: Vec<String> = if target.program.is_empty() {
+            serde_json::from_str(recorded).unwrap_or_default()
+        } else {
+            target.program.clone()
+        };
+        if words.is_empty() {
+            let name = &self.attachment.name;
+            return wrong(format!("no program is known that loads {name}: name one"));
+        }
+        let title = format!("load {} with {}", self.attachment.name, words[0]);
+        let mut command = target.script("", &[]);
+        (command.argv, command.user, command.stdin) = (words, target.run_as.clone(), self.entry(file));
+        // `repeatable` carries the permission to replace, which the executor requires of this engine.
+        Ok(vec![Action { repeatable: target.replace, ..self.action(Task::Whole, title, &[], vec![command]) }])
+    }
+}
+
+pub struct Program;
+
+impl Driver for Program {
+    fn dump(
+        &self,
+        source: &Source,
+        into: &mut Attachment,
+        sink: &mut dyn Sink,
+    ) -> Result<(), ContributeError> {
+        source.dump_output(into, sink)
+    }
+
+    fn load(&self, restore: &Restore<'_>) -> Result<Vec<Action>, RestoreError> {
+        restore.program()
+    }
+
+    fn facts(&self) -> Facts {
+        // Releases have passed a password to such programs in this variable.
+        Facts { password_variable: Some("PGPASSWORD"), ..Facts::default() }
     }
 }

@@ -4,17 +4,20 @@
 //! database has a function that streams the output of the database's own program, uncompressed so that dumps
 //! deduplicate; only SQLite takes a temporary file. The guarantees of each are described at the top of its
 //! file. [`manifest`] is stored with a dump, and contains the data for checking a restored database;
-//! [`restore`] turns an attachment into actions.
+//! [`load`] turns an attachment into actions.
 //!
 //! An incomplete dump is never accepted: the stream ends with an error unless the program succeeded, and a
 //! dump that contains an end mark or a checksum must have a valid one.
 //!
-//! Passwords are read in `cli`, `backup` decides when dumps are taken, and higher floors execute the actions.
+//! Passwords are read in `job`, `backup` decides when dumps are taken, and higher floors execute the actions.
 
 pub mod caveats;
 pub mod client;
 pub mod cluster;
 pub mod command;
+pub mod driver;
+pub mod engines;
+pub mod load;
 pub mod manifest;
 pub mod mysql;
 pub mod postgres;
@@ -30,7 +33,6 @@ use crate::base::monitor::Interrupt;
 use crate::database::client::Source;
 use crate::database::spec::DatabaseSpec;
 use crate::repo::snapshot::attachment::{Attachment, ContributeError, Contributor, Necessity, Sink};
-use crate::repo::snapshot::engine::Engine;
 
 pub fn contributor(spec: &DatabaseSpec, interrupt: &Interrupt) -> Box<dyn Contributor> {
     Box::new(Source { spec: spec.clone(), interrupt: interrupt.clone() })
@@ -46,14 +48,7 @@ impl Contributor for Source {
     }
 
     fn contribute(&mut self, into: &mut Attachment, sink: &mut dyn Sink) -> Result<(), ContributeError> {
-        let dumped = match self.spec.engine {
-            Engine::Postgres => self.dump_postgres(into, sink),
-            Engine::PostgresBase => self.dump_cluster(into, sink),
-            Engine::Mysql | Engine::Mariadb => self.dump_mysql(into, sink),
-            Engine::Sqlite => self.dump_sqlite(into, sink),
-            Engine::Redis => self.dump_redis(into, sink),
-            Engine::Command => self.dump_output(into, sink),
-        };
+        let dumped = engines::driver(self.spec.engine).dump(self, into, sink);
         self.spec.server.container.iter().for_each(|found| found.record(into));
         dumped
     }

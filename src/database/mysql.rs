@@ -14,6 +14,8 @@
 //! The `mysql` database itself is not dumped, because it is incompatible with other server versions.
 
 pub mod compare;
+pub mod daemon;
+pub mod driver;
 mod exact;
 pub mod hazards;
 pub mod load;

@@ -15,6 +15,8 @@
 //!
 //! Nothing is converted to another encoding, because not every byte survives the way there and back.
 
+pub mod daemon;
+pub mod driver;
 pub mod load;
 pub mod records;
 mod rights;
@@ -27,10 +29,10 @@ use serde::Deserialize;
 
 use crate::database::client::{Source, fault, file};
 use crate::database::manifest::{Database, Manifest};
+use crate::database::postgres::daemon::{CLUSTER_FACTS, TABLESPACES};
 use crate::database::postgres::records::Caveats;
 use crate::database::postgres::roles::Globals;
 use crate::database::postgres::session::Session;
-use crate::database::resident::{CLUSTER_FACTS, TABLESPACES};
 use crate::database::spec::{Server, file_name};
 use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
 use crate::repo::wal::name::Lsn;
@@ -54,7 +56,7 @@ struct Cluster {
     encoding: String,
     /// The data directory; `None` if the user may not read that setting.
     directory: Option<String>,
-    /// The values of `resident::CLUSTER_FACTS`.
+    /// The values of `daemon::CLUSTER_FACTS`.
     facts: Vec<Option<String>>,
     /// The directories of tablespaces, one on each line.
     spaces: Option<String>,

@@ -20,11 +20,14 @@ use std::time::{Duration, Instant};
 
 use crate::database::caveats;
 use crate::database::client::{Source, fault, file};
+use crate::database::driver::{Ability, Driver, Facts, Greeting};
 use crate::database::manifest::{Database, Manifest};
 use crate::database::redis::rdb::Rdb;
+use crate::database::restore::{Restore, RestoreError};
 use crate::database::spec::Server;
 use crate::repo::snapshot::attachment::{AttachedFile, Attachment, ContributeError, Sink};
 use crate::sys::command::Invocation;
+use crate::system::action::Action;
 
 pub const FILE: &str = "dump.rdb";
 /// The role of the files of a cluster's other shards.
@@ -280,6 +283,41 @@ fn keys(text: &str) -> u64 {
     let counts =
         text.lines().filter_map(|line| line.split_once(":keys=")?.1.split(',').next()?.parse::<u64>().ok());
     counts.sum()
+}
+
+pub struct Redis;
+
+impl Driver for Redis {
+    fn dump(
+        &self,
+        source: &Source,
+        into: &mut Attachment,
+        sink: &mut dyn Sink,
+    ) -> Result<(), ContributeError> {
+        source.dump_redis(into, sink)
+    }
+
+    fn load(&self, restore: &Restore<'_>) -> Result<Vec<Action>, RestoreError> {
+        restore.redis()
+    }
+
+    fn facts(&self) -> Facts {
+        let clients = &["redis-cli", "valkey-cli"];
+        Facts {
+            abilities: &[Ability::Only],
+            clients,
+            password_variable: Some("REDISCLI_AUTH"),
+            greeting: Some(Greeting {
+                processes: &["redis-server", "valkey-server"],
+                clients,
+                flags: ["-s", "-p"],
+                question: &["PING"],
+                answer: "PONG",
+                other_user: None,
+            }),
+            ..Facts::default()
+        }
+    }
 }
 
 #[cfg(test)]

@@ -5,30 +5,21 @@
 //! socket that no other machine has, and neither archives nor replicates. It is stopped when the session ends.
 
 use crate::base::hex;
+use crate::database::driver::{Daemon, Revival};
+use crate::database::engines;
+use crate::database::postgres::daemon::TABLESPACES;
 use crate::database::restore::Target;
 use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::snapshot::engine::Engine;
 use crate::system::action::task::{DumpTask, Task};
 use crate::system::action::{Action, CommandLine, Stage, Stdin};
 use crate::text::escape;
 
 const BEGIN: &str = include_str!("resident/begin.sh");
-const POSTGRES: &str = include_str!("resident/postgres.sh");
-const MYSQL: &str = include_str!("resident/mysql.sh");
 const STOP: &str = include_str!("resident/stop.sh");
-
-/// A new server has `root` already, so the dump's statement that creates it has no effect.
-const ROOT_LOGIN: &str = r#"
-sed -n 's/^CREATE USER IF NOT EXISTS \(.root.@.localhost. .*\)/ALTER USER \1/p' | "$1" --no-defaults -uroot -S "$2""#;
-
-/// What a dump of PostgreSQL records of its cluster, in the order in which `postgres.sh` takes it.
-pub const CLUSTER_FACTS: [&str; 5] = ["superuser", "template_encoding", "collate", "ctype", "data_checksums"];
-/// The detail with the directories of tablespaces, one on each line.
-pub const TABLESPACES: &str = "tablespace_directories";
 
 pub struct Resident<'a> {
     dump: &'a Attachment,
-    engine: Engine,
+    daemon: &'static dyn Daemon,
     data: &'a str,
     root: &'a str,
 }
@@ -52,8 +43,7 @@ pub fn torn(dump: &Attachment) -> Vec<String> {
 impl<'a> Resident<'a> {
     /// The server of `dump`, in the machine below `root`.
     pub fn of(dump: &'a Attachment, root: &'a str) -> Option<Self> {
-        let engine = dump.engine().filter(|engine| engine.has_server())?;
-        Some(Self { dump, engine, data: directory(dump)?, root })
+        Some(Self { dump, daemon: engines::server(dump.engine())?, data: directory(dump)?, root })
     }
 
     /// Where it has its socket, as seen below the root. Several dumps of one server share it.
@@ -66,11 +56,7 @@ impl<'a> Resident<'a> {
     }
 
     pub fn target(&self) -> Target {
-        let (socket, port, user) = match (self.engine, self.detail(CLUSTER_FACTS[0])) {
-            (Engine::Postgres, "") => (self.place(), Some("5432"), "postgres"),
-            (Engine::Postgres, superuser) => (self.place(), Some("5432"), superuser),
-            _ => (format!("{}/socket", self.place()), None, "root"),
-        };
+        let Revival { socket, port, user, .. } = self.daemon.revival(self.dump, &self.place());
         Target {
             socket: Some(socket),
             port: port.map(str::to_owned),
@@ -102,22 +88,18 @@ impl<'a> Resident<'a> {
     /// Puts the start of the server before `loading`, the actions that load its dump.
     pub fn around(&self, mut loading: Vec<Action>) -> Vec<Action> {
         let (place, version) = (self.place(), self.dump.version.as_deref().unwrap_or_default());
-        let mut words = vec![self.data, &place, self.detail("bin_dir"), version];
-        let (script, signal) = if self.engine == Engine::Postgres {
-            words.extend(CLUSTER_FACTS.map(|name| self.detail(name)));
-            (POSTGRES, "INT")
-        } else {
-            (MYSQL, "TERM")
-        };
+        let Revival { script, words, signal, socket, login, .. } = self.daemon.revival(self.dump, &place);
+        let words = [vec![self.data, &place, self.detail("bin_dir"), version], words].concat();
         let title = format!("start the machine's own server in {}, without a network", self.data);
         let start = Action {
             volatile: true,
             release: vec![self.script(&[STOP], &[&place, signal])],
             ..self.action(Task::Server, &title, self.script(&[BEGIN, script], &words))
         };
-        if let Some(users) = self.dump.files.iter().find(|file| file.role == "globals" && script == MYSQL) {
-            let client = if self.engine == Engine::Mysql { "mysql" } else { "mariadb" };
-            let command = self.script(&[ROOT_LOGIN], &[client, &format!("{place}/socket")]);
+        if let Some((users, (script, client))) =
+            self.dump.files.iter().find(|file| file.role == "globals").zip(login)
+        {
+            let command = self.script(&[script], &[client, &socket]);
             let stdin = Stdin::Entry(format!("{}/{}", self.dump.path, users.path));
             let login = self.action(Task::RolesKept, "give root its login", CommandLine { stdin, ..command });
             loading.push(Action { after: loading.iter().map(|action| action.id.clone()).collect(), ..login });

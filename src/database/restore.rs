@@ -1,26 +1,18 @@
-//! Turns an attachment into the actions that load it, for `lifeboat database restore` and for plans.
-//!
-//! Dumps are streamed from the snapshot to the programs' standard input. If the destination already exists,
-//! the load fails before changing anything, unless replacing is allowed. Files and databases are created
-//! under a temporary name, checked against the results recorded with the dump, and then renamed. A failure or
-//! interruption before the rename leaves the old data unchanged.
+//! Where a dump is to go, and what the engines share to make the actions that load it.
 
 pub mod files;
 
 pub mod request;
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use crate::base::hex;
-use crate::database::cluster::PLACE;
 use crate::database::manifest::{Database, Manifest};
-use crate::database::postgres::load;
 use crate::repo::snapshot::attachment::{AttachedFile, Attachment};
 use crate::repo::snapshot::engine::Engine;
 use crate::repo::wal::locate::Stop;
 use crate::system::action::task::{DumpTask, Task};
-use crate::system::action::{Action, Check, CommandLine, Operation, Stage, Stdin};
+use crate::system::action::{Action, CommandLine, Stage, Stdin};
 use crate::system::container::inside::Inside;
 
 /// The longest name to which a temporary suffix can be added: servers allow 63 bytes.
@@ -81,102 +73,7 @@ pub fn wrong<T>(what: impl Into<String>) -> Result<T, RestoreError> {
     Err(RestoreError(what.into()))
 }
 
-/// The actions that load `attachment` into `target`, in order. There is a `manifest` unless the dump was
-/// incomplete.
-pub fn actions(
-    attachment: &Attachment,
-    manifest: Option<&Manifest>,
-    target: &Target,
-) -> Result<Vec<Action>, RestoreError> {
-    let name = attachment.engine.as_deref().unwrap_or_default();
-    let Some(engine) = Engine::parse(name) else {
-        return wrong(format!("{} is of a kind {name:?} that this version does not know", attachment.name));
-    };
-    let target = target.completed(attachment, engine);
-    let restore = Restore { attachment, manifest, target: &target, engine };
-    if !target.databases.is_empty() && !engine.has_server() && engine != Engine::Redis {
-        return wrong(format!("a dump of {name} is restored whole: leave out the names of databases"));
-    }
-    if target.container.is_some() && !engine.loads_by_client() && !target.is_ours {
-        return wrong(format!(
-            "a dump of {name} is restored as files: name their place on this machine with --to"
-        ));
-    }
-    restore.admit_request()?;
-    let actions = match engine {
-        Engine::Postgres => restore.postgres(),
-        Engine::PostgresBase => restore.base(),
-        Engine::Mysql | Engine::Mariadb => restore.mysql(),
-        Engine::Sqlite => restore.sqlite(),
-        Engine::Redis => restore.redis(),
-        Engine::Command => restore.program(),
-    };
-    Ok(actions?.into_iter().map(|action| target.placed(action)).collect())
-}
-
-/// A question to a server about one database of a dump.
-pub struct Presence {
-    pub database: String,
-    /// Whether every server has this database. It then counts as present only if something was made in it.
-    pub is_common: bool,
-    /// Changes nothing. It is "done already" if the server has the database, and fails if none answers.
-    pub action: Action,
-}
-
-/// The questions that show which databases of `attachment` the server has; none for a dump without a server.
-pub fn presence(attachment: &Attachment, target: &Target) -> Vec<Presence> {
-    let engine = attachment.engine();
-    let Some(engine) = engine.filter(|engine| engine.has_server()) else { return Vec::new() };
-    let target = target.completed(attachment, engine);
-    let restore = Restore { attachment, manifest: None, target: &target, engine };
-    let ask = |file: &AttachedFile| {
-        let (database, is_postgres) = (file.subject.clone(), engine == Engine::Postgres);
-        let command =
-            if is_postgres { restore.postgres_has(&database) } else { restore.mysql_has(&database) };
-        let title = format!("look for the database {database}");
-        let action = restore.action(Task::Find(database.clone()), title, &[], vec![command.clone()]);
-        let action = Action { check: Some(Check::Prints { command, text: "1".into() }), ..action };
-        Presence {
-            is_common: is_postgres && load::is_common(&database),
-            database,
-            action: target.placed(action),
-        }
-    };
-    restore.files("dump").map(ask).collect()
-}
-
 impl Target {
-    pub fn completed(&self, attachment: &Attachment, engine: Engine) -> Self {
-        let mut target = self.clone();
-        if target.is_ours {
-            return target;
-        }
-        target.container = self.container_for(attachment);
-        // Addresses and accounts inside a container mean nothing outside, and the other way round.
-        let fits = target.container.is_some() == attachment.details.contains_key("container");
-        let recorded = |name: &str| attachment.details.get(name).filter(|_| fits || name == "path").cloned();
-        let is_inside = target.container.is_some();
-        // Take the whole address from either the target or the attachment: one host's port means nothing on
-        // another host.
-        if target.host.is_none() && target.socket.is_none() && target.port.is_none() {
-            (target.host, target.socket, target.port) =
-                (recorded("host"), recorded("socket"), recorded("port"));
-        }
-        target.user = target.user.or_else(|| recorded("user"));
-        // A cluster belongs to the owner of its files, whoever has made the backup.
-        let is_owner =
-            engine != Engine::PostgresBase || !attachment.files.iter().any(|file| file.role == PLACE);
-        target.run_as = target.run_as.or_else(|| recorded("run_as").filter(|_| is_owner));
-        target.credentials_file = target.credentials_file.or_else(|| recorded("credentials_file"));
-        target.bin_dir = target
-            .bin_dir
-            .or_else(|| recorded("bin_dir").filter(|dir| is_inside || self.has_client(dir, engine)));
-        if matches!(engine, Engine::Sqlite | Engine::Redis) {
-            target.path = target.path.or_else(|| recorded("path"));
-        }
-        target
-    }
-
     /// The container that `attachment` is loaded in: the chosen one, or its own if no other place is named.
     pub fn container_for(&self, attachment: &Attachment) -> Option<Inside> {
         let has_client = attachment.engine().is_some_and(Engine::loads_by_client);
@@ -193,20 +90,6 @@ impl Target {
     pub fn placed(&self, mut action: Action) -> Action {
         action.commands_mut().for_each(|command| command.container.clone_from(&self.container));
         action
-    }
-
-    /// Whether `dir`, where the backup found its programs, has those for a load on this machine.
-    pub fn has_client(&self, dir: &str, engine: Engine) -> bool {
-        let root = self.chroot.as_deref().unwrap_or_default();
-        let has = |program: &str| Path::new(&format!("{root}{dir}/{program}")).is_file();
-        match engine {
-            Engine::Mysql => has("mysql"),
-            Engine::Mariadb => has("mariadb"),
-            Engine::Sqlite => has("sqlite3"),
-            Engine::Redis => has("redis-cli") || has("valkey-cli"),
-            // PostgreSQL's programs are chosen by their versions.
-            Engine::Postgres | Engine::PostgresBase | Engine::Command => false,
-        }
     }
 
     /// Builds a command that runs `program` with the target's account and paths.
@@ -253,6 +136,8 @@ pub struct Restore<'a> {
     pub manifest: Option<&'a Manifest>,
     pub target: &'a Target,
     pub engine: Engine,
+    /// The databases that every server of the engine has.
+    pub common: &'a [&'a str],
 }
 
 impl Restore<'_> {
@@ -306,42 +191,6 @@ impl Restore<'_> {
     /// The same, if it has queries. They are about the whole database, so they do not apply to single tables.
     pub fn expectations(&self, database: &str) -> Option<&Database> {
         self.described_as(database).filter(|one| !one.expect.is_empty() && self.target.tables.is_empty())
-    }
-}
-
-/// True if `action` would feed `dump` to the user's own program, and nobody has allowed replacing data.
-/// Unlike the built-in engines, such a program cannot be asked whether its database is empty.
-pub fn replaces_unasked(action: &Action, dump: &Attachment) -> bool {
-    let Operation::Run { commands } = &action.operation else { return false };
-    let reads = |command: &CommandLine| match &command.stdin {
-        Stdin::Entry(path) => Path::new(path).starts_with(&dump.path),
-        _ => false,
-    };
-    dump.engine() == Some(Engine::Command) && !action.repeatable && commands.iter().any(reads)
-}
-
-/// True if `task` does not change existing data.
-pub fn touches_nothing(task: &Task) -> bool {
-    match task {
-        Task::Begin
-        | Task::Roles
-        | Task::RolesKept
-        | Task::Tablespaces
-        | Task::Verify(_)
-        | Task::Wait
-        | Task::Trial(_) => true,
-        Task::Load(name) => !load::is_common(name),
-        _ => false,
-    }
-}
-
-/// The database that is restored once `task`, which is that of one of `actions`, is done.
-pub fn completes<'t>(task: &'t Task, actions: &[Action]) -> Option<&'t str> {
-    let is_placed = |name: &String| actions.iter().any(|one| one.task() == Some(&Task::Place(name.clone())));
-    match task {
-        Task::Place(name) => Some(name),
-        Task::Load(name) if load::is_common(name) && !is_placed(name) => Some(name),
-        _ => None,
     }
 }
 
@@ -400,6 +249,3 @@ pub struct ClusterRequest {
     pub map: BTreeMap<String, String>,
     pub settings: BTreeMap<String, String>,
 }
-
-#[cfg(test)]
-mod tests;

@@ -8,6 +8,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use crate::database::driver::Greeting;
+use crate::database::engines;
 use crate::database::spec::Server;
 use crate::repo::snapshot::engine::Engine;
 use crate::sys::command::Input;
@@ -30,13 +32,10 @@ pub fn servers() -> Vec<Running> {
     let mut seen = HashSet::new();
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten().map(|entry| entry.path());
     let found = processes.filter_map(|process| {
-        let engine = match fs::read_to_string(process.join("comm")).ok()?.trim_end() {
-            "postgres" | "postmaster" => Engine::Postgres,
-            "mariadbd" => Engine::Mariadb,
-            "mysqld" => Engine::Mysql,
-            "redis-server" | "valkey-server" => Engine::Redis,
-            _ => return None,
-        };
+        let name = fs::read_to_string(process.join("comm")).ok()?;
+        let is_it = |greeting: Greeting| greeting.processes.contains(&name.trim_end());
+        let engine =
+            Engine::ALL.into_iter().find(|engine| engines::facts(*engine).greeting.is_some_and(is_it))?;
         let directory = identity(&process.join("cwd"))?;
         seen.insert((engine.name(), directory)).then(|| describe(engine, &process, directory))?
     });
@@ -61,12 +60,8 @@ fn describe(engine: Engine, process: &Path, directory: (u64, u64)) -> Option<Run
     // Debian's PostgreSQL has wrappers in /usr/bin, which choose the version.
     server.bin_dir =
         (!programs.starts_with("/usr") || programs.starts_with("/usr/local")).then_some(programs);
-    if engine == Engine::Postgres {
-        // The fourth line has the port, the fifth the directory of the socket.
-        let text = fs::read_to_string(path.join("postmaster.pid")).ok()?;
-        let mut lines = text.lines().skip(3);
-        server.port = lines.next().and_then(|port| port.trim().parse().ok());
-        server.socket = lines.next().filter(|socket| !socket.is_empty()).map(|socket| path.join(socket));
+    if let Some(address) = engines::driver(engine).address_in(&path) {
+        (server.socket, server.port) = address.ok()?;
         server.host = server.socket.is_none().then(|| "localhost".to_owned());
         let owner = Owners::new().user_name(process.metadata().ok()?.uid())?.to_string();
         server.run_as = account(&owner).map(|found| (owner, found));
@@ -115,21 +110,15 @@ fn listener(process: &Path) -> (Option<PathBuf>, Option<u16>) {
 impl Running {
     /// Finds a user whom the server lets in without a password of ours; returns whether there is one.
     pub fn find_user(&mut self) -> bool {
-        self.answers() || {
-            // A cluster's first user need not be called like the account that runs it.
-            self.server.user = (self.engine == Engine::Postgres).then(|| "postgres".to_owned());
-            self.server.user.is_some() && self.answers()
+        let Some(greeting) = engines::facts(self.engine).greeting else { return false };
+        self.answers(&greeting) || {
+            self.server.user = greeting.other_user.map(str::to_owned);
+            self.server.user.is_some() && self.answers(&greeting)
         }
     }
 
-    fn answers(&self) -> bool {
-        let (clients, flags, question, answer): (&[&str], _, &[&str], _) = match self.engine {
-            Engine::Postgres => {
-                (&["psql"], ["-h", "-p"], &["-XwAt", "-d", "postgres", "-c", "SELECT 1"], "1")
-            }
-            Engine::Redis => (&["redis-cli", "valkey-cli"], ["-s", "-p"], &["PING"], "PONG"),
-            _ => (&["mariadb", "mysql"], ["-S", "-P"], &["-NBe", "SELECT 1"], "1"),
-        };
+    fn answers(&self, greeting: &Greeting) -> bool {
+        let Greeting { clients, flags, question, answer, .. } = *greeting;
         let server = &self.server;
         let socket = server.socket.iter().map(|socket| (flags[0], socket.to_string_lossy().into_owned()));
         let host = server.host.iter().map(|host| ("-h", host.clone()));

@@ -106,7 +106,7 @@ impl DatabaseSpec {
             ("run_as", server.run_as.as_ref().map(|(name, _)| name.clone())),
             ("only", (!self.databases.is_empty()).then(|| self.databases.join(", "))),
         ];
-        if self.engine == Engine::Sqlite {
+        if self.engine.is_embedded() {
             attachment.details.insert("path".into(), text(&self.path));
         }
         if !self.restore.is_empty() {

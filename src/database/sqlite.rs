@@ -19,13 +19,17 @@ use std::path::Path;
 
 use crate::database::caveats;
 use crate::database::client::{Source, fault, file};
+use crate::database::driver::{Ability, Driver, Facts, Query};
 use crate::database::manifest::{Database, Manifest};
+use crate::database::restore::{Restore, RestoreError};
 use crate::database::spec::file_name;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use crate::repo::snapshot::engine::Engine;
 use crate::repo::tree::sqlite::{LOGS, torn_of};
 use crate::sys::meta::owners::Owners;
 use crate::sys::space::free;
+use crate::system::action::{Action, CommandLine};
 use crate::text::{escape, format};
 
 /// The role of an exact copy. Older snapshots have SQL text instead, with the role `dump`.
@@ -184,6 +188,36 @@ fn uri(path: &Path) -> OsString {
     }
     uri.push_str("?mode=rw");
     uri.into()
+}
+
+pub struct Sqlite;
+
+impl Driver for Sqlite {
+    fn dump(
+        &self,
+        source: &Source,
+        into: &mut Attachment,
+        sink: &mut dyn Sink,
+    ) -> Result<(), ContributeError> {
+        source.dump_sqlite(into, sink)
+    }
+
+    fn load(&self, restore: &Restore<'_>) -> Result<Vec<Action>, RestoreError> {
+        restore.sqlite()
+    }
+
+    fn facts(&self) -> Facts {
+        Facts {
+            abilities: &[Ability::Rename, Ability::Tables, Ability::Accept],
+            clients: &["sqlite3"],
+            dialect: Some((Engine::Sqlite, "1")),
+            ..Facts::default()
+        }
+    }
+
+    fn ask(&self, query: &Query<'_>) -> Option<CommandLine> {
+        Some(CommandLine::new(["sqlite3", "-readonly", "-batch", query.database?, query.sql]))
+    }
 }
 
 #[cfg(test)]

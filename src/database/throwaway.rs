@@ -12,6 +12,7 @@
 
 pub mod image;
 
+use crate::database::driver::Daemon;
 use crate::database::restore::Target;
 use crate::database::throwaway::image::Image;
 use crate::repo::snapshot::engine::Engine;
@@ -51,92 +52,13 @@ const GIVE_UP: &str = r#"
 give_up() { echo "the server does not start:" >&2; tail -n 20 -- "$log" >&2 || :; exit 1; }
 "#;
 
-/// Creates a cluster and marks it as complete. An incomplete cluster is recreated.
-const POSTGRES_NEW: &str = r#"
-if [ ! -e "$base/made" ]; then
-  clear
-  chown -- "$account:$group" "$data"
-  chmod 0700 -- "$data"
-  as initdb -D "$data" -A trust -U postgres -E UTF8 --locale=C.UTF-8 --no-sync > "$log" 2>&1 || give_up
-  : > "$base/made"
-fi
-"#;
-
-/// Uses the files of a cluster that root has unpacked.
-const POSTGRES_UNPACKED: &str = r#"
-chown -R -- "$account:$group" "$data"
-chmod 0700 -- "$data"
-rm -f -- "$data/postmaster.pid" "$data/standby.signal"
-"#;
-
-/// Starts PostgreSQL with fresh settings: the originals refer to the lost machine's files and libraries.
-const POSTGRES_START: &str = r#"
-printf '%s\n' 'local all all trust' 'host all all 127.0.0.1/32 trust' > "$dir/hba"
-: > "$dir/ident"
-cat > "$dir/conf" <<END
-hba_file = '$dir/hba'
-ident_file = '$dir/ident'
-unix_socket_directories = '$dir'
-listen_addresses = '127.0.0.1'
-port = $port
-ssl = off
-archive_mode = off
-shared_preload_libraries = ''
-logging_collector = off
-fsync = off
-full_page_writes = off
-END
-as pg_ctl -D "$data" -l "$log" -w -t 120 -o "-c config_file=$dir/conf" start \
-  > /dev/null 2>&1 < /dev/null || give_up
-# In a sandbox, the file of a server that was just killed names the same process: pg_ctl takes it for ready.
-tries=0
-until as pg_isready -q -h "$dir" -p "$port"; do
-  tries=$((tries + 1))
-  [ "$tries" -lt 1200 ] || give_up
-  sleep 0.1
-done
-"#;
-
-/// Starts the kind of server that produced the dump, if installed, because MySQL and MariaDB dumps are not
-/// fully compatible. A program with a MySQL name may in fact be MariaDB.
-const MYSQL: &str = r#"
-chown -- "$account:$group" "$data"
-server=mariadbd client=mariadb
-if [ "$6" = mysql ] && command -v mysqld > /dev/null || ! command -v mariadbd > /dev/null; then
-  server=mysqld client=mysql
-fi
-if [ ! -e "$base/made" ]; then
-  clear
-  case $("$server" --version) in
-    *MariaDB*)
-      as mariadb-install-db --no-defaults --datadir="$data" --auth-root-authentication-method=normal \
-        --skip-test-db > "$log" 2>&1 || give_up ;;
-    *) as "$server" --no-defaults --datadir="$data" --initialize-insecure > "$log" 2>&1 || give_up ;;
-  esac
-  : > "$base/made"
-fi
-as setsid "$server" --no-defaults --datadir="$data" --socket="$dir/mysqld.sock" --pid-file="$dir/pid" \
-  --bind-address=127.0.0.1 --port="$port" --innodb-flush-log-at-trx-commit=0 --skip-log-bin \
-  --loose-mysqlx=OFF --max-allowed-packet=1G --event-scheduler=OFF \
-  > "$log" 2>&1 < /dev/null &
-server=$!
-tries=0
-until "$client" --no-defaults -uroot -S "$dir/mysqld.sock" -e 'SELECT 1' > /dev/null 2>&1; do
-  tries=$((tries + 1))
-  [ "$tries" -lt 1200 ] && kill -0 "$server" 2> /dev/null || give_up
-  sleep 0.1
-done
-# MariaDB loads these on request. Those that are not installed are named if the dump needs them.
-printf "INSTALL SONAME '%s';\n" ha_archive ha_blackhole ha_rocksdb ha_mroonga auth_ed25519 auth_pam |
-  "$client" --no-defaults -uroot -S "$dir/mysqld.sock" --force > /dev/null 2>&1 || :
-"#;
-
 /// A server that a run starts for itself.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone)]
 pub struct Throwaway {
     /// The name of the dump that is loaded into this server.
     pub name: String,
     pub engine: Engine,
+    pub daemon: &'static dyn Daemon,
     pub root: String,
     /// The account that the server runs as; never root.
     pub account: String,
@@ -159,17 +81,11 @@ impl Throwaway {
 
     /// The socket as clients name it: the directory for PostgreSQL, the file for others.
     pub fn socket(&self) -> String {
-        match self.engine {
-            Engine::Postgres | Engine::PostgresBase => self.directory(),
-            _ => format!("{}/mysqld.sock", self.directory()),
-        }
+        self.directory() + self.daemon.usual().socket
     }
 
     pub fn user(&self) -> &'static str {
-        match self.engine {
-            Engine::Postgres | Engine::PostgresBase => "postgres",
-            _ => "root",
-        }
+        self.daemon.usual().superuser
     }
 
     pub fn program(&self, name: &str) -> String {
@@ -181,7 +97,7 @@ impl Throwaway {
 
     /// The target for loading dumps. All data there may be replaced, because it was created for this run.
     pub fn target(&self) -> Target {
-        let is_cluster = self.engine == Engine::PostgresBase;
+        let is_cluster = self.engine.is_base_backup();
         Target {
             socket: Some(self.socket()),
             port: Some(self.port.to_string()),
@@ -199,7 +115,7 @@ impl Throwaway {
     /// first, except for a base backup, whose files must be unpacked beforehand.
     pub fn around(&self, loading: Vec<Action>) -> Vec<Action> {
         let mut start = self.image.as_ref().map_or_else(|| self.start(), |image| self.start_in(image));
-        if self.engine != Engine::PostgresBase {
+        if !self.engine.is_base_backup() {
             let mut actions = vec![start];
             actions.extend(loading);
             let first = actions[0].id.clone();
@@ -218,11 +134,7 @@ impl Throwaway {
     }
 
     fn start(&self) -> Action {
-        let script = match self.engine {
-            Engine::Postgres => [PREPARE, GIVE_UP, POSTGRES_NEW, POSTGRES_START].concat(),
-            Engine::PostgresBase => [PREPARE, GIVE_UP, POSTGRES_UNPACKED, POSTGRES_START].concat(),
-            _ => [PREPARE, GIVE_UP, MYSQL].concat(),
-        };
+        let script = [PREPARE, GIVE_UP, &self.daemon.usual().start.concat()].concat();
         let bin = self.bin_dir.as_deref().unwrap_or_default();
         let (base, dir, port) = (self.base(), self.directory(), self.port.to_string());
         let words = ["sh", "-c", &script, "sh", &base, &dir, &self.account, bin, &port, self.engine.name()];
@@ -239,16 +151,8 @@ impl Throwaway {
 
     /// Succeeds if the server answers.
     fn asks(&self) -> CommandLine {
-        let (socket, port) = (self.socket(), self.port.to_string());
-        match self.engine {
-            Engine::Postgres | Engine::PostgresBase => {
-                CommandLine::new([&self.program("pg_isready"), "-q", "-h", &socket, "-p", &port])
-            }
-            _ => {
-                let client = if self.engine == Engine::Mysql { "mysql" } else { "mariadb" };
-                let client = self.program(client);
-                CommandLine::new([&client, "--no-defaults", "-uroot", "-S", &socket, "-e", "SELECT 1"])
-            }
-        }
+        let mut ping = self.daemon.ping(&self.socket(), &self.port.to_string());
+        ping.argv[0] = self.program(&ping.argv[0]);
+        ping
     }
 }

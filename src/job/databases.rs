@@ -70,7 +70,7 @@ fn spec(settings: &DatabaseSettings, engine: Engine) -> Result<DatabaseSpec, Fai
     spec.globals = settings.globals.unwrap_or(true);
     spec.verify = settings.verify.unwrap_or(true);
     spec.path = settings.path.clone().unwrap_or_default();
-    if let Some(found) = spec.server.container.take_if(|_| engine == Engine::Sqlite) {
+    if let Some(found) = spec.server.container.take_if(|_| engine.is_embedded()) {
         // Few images have sqlite3, and its locks hold between this machine and a container.
         spec.path = found.container.path_outside(&spec.path).ok_or_else(|| {
             let (path, name) = (spec.path.display(), &found.inside.name);

@@ -15,7 +15,8 @@ use crate::browse::path::SnapPath;
 use crate::browse::pipe::with_contents;
 use crate::browse::reading::Reading;
 use crate::database::cluster::recover::{Recovered, RecoveryError, Supply, recover};
-use crate::database::restore::replaces_unasked;
+use crate::database::engines;
+use crate::database::load::replaces_unasked;
 use crate::plan::error::StepError;
 use crate::plan::safeguards::Safeguards;
 use crate::repo::snapshot::Snapshot;
@@ -290,12 +291,7 @@ pub struct Inherited {
 
 impl Inherited {
     pub fn new(engine: Option<Engine>, password: Option<SecretText>) -> Self {
-        let variable = match engine {
-            Some(Engine::Mysql | Engine::Mariadb) => "MYSQL_PWD",
-            Some(Engine::Redis) => "REDISCLI_AUTH",
-            _ => "PGPASSWORD",
-        };
-        Self { password: password.map(|password| (variable, password)) }
+        Self { password: engine.and_then(|engine| engines::facts(engine).password_variable).zip(password) }
     }
 }
 

@@ -10,7 +10,6 @@ use crate::plan::file::model::TargetKind;
 use crate::plan::files;
 use crate::plan::forecast::Space;
 use crate::plan::probe::Probe;
-use crate::repo::snapshot::engine::Engine;
 use crate::sys::error::SysError;
 use crate::sys::space::free;
 use crate::system::action::{Check, CommandLine, Operation, Place, TargetDisk};
@@ -23,50 +22,10 @@ pub const LOADED_TIMES: u64 = 3;
 /// The fraction of an image's size that is sure to be available for files.
 const IMAGE_SHARE: f64 = 0.92;
 
-/// PostgreSQL's program directories, as the text before and after the major version.
-const POSTGRES_HOMES: [(&str, &str); 2] = [("/usr/lib/postgresql/", "/bin"), ("/usr/pgsql-", "/bin")];
-/// How many newer major versions to look for, beyond the requested one.
-const MAJORS_BEYOND: u32 = 8;
-
 /// The major version of a database: `15` for `15.18 (Debian…)`.
 pub fn major(version: &str) -> Option<u32> {
     let digits = version.trim_start_matches(|c: char| !c.is_ascii_digit());
     digits.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
-}
-
-/// Whether `dir` contains the server programs for `engine`.
-pub fn has_server(engine: Engine, dir: &Path) -> bool {
-    let all = |names: &[&str]| names.iter().all(|name| dir.join(name).is_file());
-    match engine {
-        Engine::Postgres => all(&["postgres", "initdb", "pg_ctl", "pg_restore", "psql", "pg_isready"]),
-        Engine::PostgresBase => all(&["postgres", "pg_ctl", "psql", "pg_isready"]),
-        _ => all(&["mariadbd", "mariadb-install-db", "mariadb"]) || all(&["mysqld", "mysql"]),
-    }
-}
-
-/// Finds the program directory of a server that can load dumps of version `major`. Returns `None` if there is
-/// no such server, and `Some(None)` if it is in `PATH`.
-pub fn server_programs(engine: Engine, major: Option<u32>) -> Option<Option<String>> {
-    if matches!(engine, Engine::Postgres | Engine::PostgresBase) {
-        let lowest = major.unwrap_or(10);
-        let beyond = if engine == Engine::Postgres { MAJORS_BEYOND } else { 0 };
-        let mut dirs = (lowest..=lowest + beyond)
-            .flat_map(|version| POSTGRES_HOMES.map(|(before, after)| format!("{before}{version}{after}")));
-        return dirs.find(|dir| has_server(engine, Path::new(dir))).map(Some);
-    }
-    let all = |names: &[&str]| names.iter().all(|name| find_program(name).is_some());
-    if engine == Engine::Mysql {
-        // MariaDB also installs a `mysqld`, but cannot read every MySQL dump.
-        let is_mariadb = |path: &Path| path.canonicalize().is_ok_and(|path| path.ends_with("mariadbd"));
-        let server = find_program("mysqld").filter(|path| !is_mariadb(path))?;
-        let dir = server.parent().filter(|dir| has_server(engine, dir));
-        return match dir {
-            Some(dir) => Some(Some(dir.to_string_lossy().into_owned())),
-            None => all(&["mysql"]).then_some(None),
-        };
-    }
-    let is_there = all(&["mariadbd", "mariadb-install-db"]) || all(&["mysqld"]);
-    (is_there && all(&["mariadb"])).then_some(None)
 }
 
 /// The hash of every program that the steps run outside the root; `None` if it is missing.

@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 
 use crate::base::error_kind::chain;
-use crate::database::restore::{Presence, Target, actions, presence};
+use crate::database::load::{Presence, actions, presence};
+use crate::database::restore::Target;
 use crate::plan::apply::record::RunRecord;
 use crate::plan::artefact::Plan;
 use crate::plan::build::databases::read_manifest;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use crate::database::engines;
 use crate::database::sqlite::torn_files;
 use crate::filter::Patterns;
 use crate::plan::file::model::{Component, OnFailure, PlanFile, TargetKind, Words};
@@ -10,7 +11,6 @@ use crate::plan::forecast::Lost;
 use crate::plan::init::CONVERGE_KEEPS;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::{Attachment, KIND_SYSTEM};
-use crate::repo::snapshot::engine::Engine;
 use crate::repo::wal::base::has_window;
 use crate::repo::wal::target::exact;
 use crate::rescue::context::root_of;
@@ -102,11 +102,7 @@ fn servers<'a>(context: &Context<'a>) -> Vec<&'a str> {
     let dumps = context.parts.iter().flat_map(|(_, part)| &part.attachments);
     let mut units: Vec<&str> = dumps
         .filter(|dump| !dump.details.contains_key("container"))
-        .filter_map(|dump| match dump.engine()? {
-            Engine::Postgres => Some("postgresql"),
-            engine @ (Engine::Mysql | Engine::Mariadb) => Some(engine.name()),
-            _ => None,
-        })
+        .filter_map(|dump| Some(engines::server(dump.engine())?.usual().unit))
         .filter(|_| context.root == Path::new("/"))
         .collect();
     units.sort_unstable();

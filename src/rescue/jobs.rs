@@ -8,12 +8,12 @@ use std::slice;
 
 use crate::base::time::Timestamp;
 use crate::browse::reading::Reading;
+use crate::database::engines;
 use crate::filter::Patterns;
 use crate::plan::forecast::Lost;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE, KIND_SYSTEM};
 use crate::repo::snapshot::choose::{SnapshotList, series};
-use crate::repo::snapshot::engine::Engine;
 use crate::rescue::file::kept_here;
 use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Tested, Verdict};
 use crate::rescue::servers::inside;
@@ -80,10 +80,8 @@ pub fn keep_apart<'a: 'j, 'j>(jobs: impl Iterator<Item = &'j mut Job<'a>>) {
 
 /// The addresses and names of the databases in `dump` that are loaded into a server.
 fn places(dump: &Attachment) -> Vec<Vec<String>> {
-    let server = match dump.engine() {
-        Some(Engine::Postgres) => "postgres",
-        Some(Engine::Mysql | Engine::Mariadb) => "mysql",
-        _ => return Vec::new(),
+    let Some(server) = engines::server(dump.engine()).map(|server| server.usual().account) else {
+        return Vec::new();
     };
     let address = ["host", "socket", "port"].map(|name| dump.details.get(name).cloned().unwrap_or_default());
     // Every PostgreSQL server has a `postgres` database. It is loaded in place, so it is not a clash.

@@ -1,7 +1,8 @@
 //! Nothing of a database server is left out of its dump or of a restore without a word.
 
+use lifeboat::database::load::actions;
 use lifeboat::database::manifest::Manifest;
-use lifeboat::database::restore::{Target, actions};
+use lifeboat::database::restore::Target;
 use lifeboat::repo::snapshot::attachment::{AttachedFile, Attachment};
 use lifeboat::system::action::{Operation, Stdin};
 

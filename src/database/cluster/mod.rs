@@ -8,6 +8,7 @@
 
 pub mod archiver;
 pub mod configuration;
+pub mod driver;
 pub mod home;
 pub mod layout;
 pub mod load;

@@ -24,6 +24,7 @@ use crate::system::action::{Action, Check, CommandLine, Fallback};
 
 /// The maintenance database, which always exists and is used for connecting.
 const COMMON: &str = "postgres";
+pub const ALL_COMMON: [&str; 2] = [COMMON, "template1"];
 
 const SERVER: &str = include_str!("load/server.sh");
 const ARCHIVE: &str = include_str!("load/archive.sh");
@@ -44,7 +45,7 @@ there=$(sql postgres) || exit 1
 
 /// True for a database that every server has.
 pub fn is_common(name: &str) -> bool {
-    [COMMON, "template1"].contains(&name)
+    ALL_COMMON.contains(&name)
 }
 
 impl Restore<'_> {

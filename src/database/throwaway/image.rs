@@ -5,11 +5,8 @@
 //! snapshot names the image, and its author must not choose what a drill downloads.
 
 use crate::base::hex;
-use crate::database::throwaway::{
-    GIVE_UP, MYSQL, POSTGRES_NEW, POSTGRES_START, POSTGRES_UNPACKED, Throwaway,
-};
+use crate::database::throwaway::{GIVE_UP, Throwaway};
 use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::snapshot::engine::Engine;
 use crate::system::action::{Action, Check, CommandLine};
 use crate::system::container::Runtime;
 use crate::system::container::inside::Inside;
@@ -83,11 +80,7 @@ impl Throwaway {
         let outside =
             |words: &[&str]| CommandLine { unconfined: true, ..CommandLine::new(words.iter().copied()) };
         let within = |command: CommandLine| CommandLine { container: Some(inside.clone()), ..command };
-        let script = match self.engine {
-            Engine::Postgres => [PREPARE_INSIDE, GIVE_UP, POSTGRES_NEW, POSTGRES_START].concat(),
-            Engine::PostgresBase => [PREPARE_INSIDE, GIVE_UP, POSTGRES_UNPACKED, POSTGRES_START].concat(),
-            _ => [PREPARE_INSIDE, GIVE_UP, MYSQL].concat(),
-        };
+        let script = [PREPARE_INSIDE, GIVE_UP, &self.daemon.usual().start.concat()].concat();
         let bin = self.bin_dir.as_deref().unwrap_or_default();
         let run =
             ["sh", "-c", RUN, "sh", runtime, &inside.name, &image.name, &self.base(), &dir, &self.account];

@@ -20,7 +20,7 @@ use crate::repo::wal::locate::Stop;
 use crate::repo::wal::target::Target as Moment;
 
 fn is_cluster(dump: &Attachment) -> bool {
-    dump.engine() == Some(Engine::PostgresBase)
+    dump.engine().is_some_and(Engine::is_base_backup)
 }
 
 /// Fails if the component has keys for a base backup, and none is among its `dumps`.

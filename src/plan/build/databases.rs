@@ -12,9 +12,12 @@ use crate::base::monitor::Event;
 use crate::browse::cat::cat;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::Reading;
+use crate::database::driver::Usual;
+use crate::database::engines;
+use crate::database::load::actions;
 use crate::database::manifest::{self, Manifest};
 use crate::database::resident::Resident;
-use crate::database::restore::{Target, actions};
+use crate::database::restore::Target;
 use crate::database::throwaway::Throwaway;
 use crate::database::throwaway::image::Image;
 use crate::plan::artefact::Step;
@@ -31,10 +34,6 @@ use crate::repo::snapshot::engine::Engine;
 use crate::sys::meta::owners::Owners;
 
 const REPLACE: &str = "replace";
-
-/// The default port, used if the dump does not record one.
-const POSTGRES_PORT: u16 = 5432;
-const MYSQL_PORT: u16 = 3306;
 
 /// The steps of a `databases` component, one for each selected dump. Servers to start go into `servers`.
 pub fn steps(
@@ -114,17 +113,11 @@ fn server(
     dump: &Attachment,
     others: &[Throwaway],
 ) -> Result<Option<Throwaway>, PlanError> {
-    // A dump made with MySQL's tools may come from a MariaDB server.
-    let is_mariadb = dump.version.as_ref().is_some_and(|version| version.contains("MariaDB"));
-    let engine = dump.engine();
-    let engine = engine.map(|it| if it == Engine::Mysql && is_mariadb { Engine::Mariadb } else { it });
-    let kind = component_context.file.target.kind;
-    let Some(engine) = engine.filter(|_| kind == TargetKind::Sandbox) else { return Ok(None) };
-    let (account, port) = match engine {
-        Engine::Postgres | Engine::PostgresBase => ("postgres", POSTGRES_PORT),
-        Engine::Mysql | Engine::Mariadb => ("mysql", MYSQL_PORT),
-        Engine::Sqlite | Engine::Redis | Engine::Command => return Ok(None),
-    };
+    let is_sandbox = component_context.file.target.kind == TargetKind::Sandbox;
+    let daemon_of = |engine| engines::driver(engine).daemon().filter(|_| is_sandbox);
+    let engine = dump.engine().and_then(daemon_of).map(|daemon| daemon.maker(dump));
+    let Some((engine, daemon)) = engine.zip(engine.and_then(daemon_of)) else { return Ok(None) };
+    let Usual { account, port, programs, .. } = daemon.usual();
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     if !dump.name.bytes().all(is_plain) || dump.name.starts_with('.') {
         return Err(
@@ -136,21 +129,30 @@ fn server(
     if let Some(image) = wants_image.then(|| Image::of(dump)).flatten() {
         let account = component_context.component.run_as.clone().unwrap_or_else(|| account.to_owned());
         let bin_dir = dump.details.get("bin_dir").cloned();
-        return Ok(Some(Throwaway { name, engine, root, account, bin_dir, port, image: Some(image) }));
+        return Ok(Some(Throwaway {
+            name,
+            engine,
+            daemon,
+            root,
+            account,
+            bin_dir,
+            port,
+            image: Some(image),
+        }));
     }
     let major = dump.version.as_deref().and_then(look::major);
     let recorded = || {
-        let dir = dump.details.get("bin_dir").filter(|dir| look::has_server(engine, Path::new(dir)));
+        let dir = dump.details.get("bin_dir").filter(|dir| daemon.is_in(Path::new(dir)));
         dir.cloned().map(Some)
     };
     let bin_dir = match &component_context.component.bin_dir {
-        Some(dir) => look::has_server(engine, Path::new(dir)).then(|| Some(dir.clone())),
+        Some(dir) => daemon.is_in(Path::new(dir)).then(|| Some(dir.clone())),
         // A base backup needs its own major version, whichever programs have fetched it.
-        None if engine == Engine::PostgresBase => look::server_programs(engine, major).or_else(recorded),
-        None => recorded().or_else(|| look::server_programs(engine, major)),
+        None if engine.is_base_backup() => daemon.find(major).or_else(recorded),
+        None => recorded().or_else(|| daemon.find(major)),
     };
     let Some(bin_dir) = bin_dir else {
-        return Err(component_context.fault(no_server(component_context, dump, engine)));
+        return Err(component_context.fault(no_server(component_context, dump, engine, programs)));
     };
     let owners = Owners::new();
     let account = match &component_context.component.run_as {
@@ -169,22 +171,22 @@ fn server(
     while others.iter().any(|other| other.port == port) {
         port = port.checked_add(1).unwrap_or(1024);
     }
-    Ok(Some(Throwaway { name, engine, root, account, bin_dir, port, image: None }))
+    Ok(Some(Throwaway { name, engine, daemon, root, account, bin_dir, port, image: None }))
 }
 
 /// Why there is no server for `dump`, and what to do about it.
-fn no_server(component_context: &ComponentContext<'_>, dump: &Attachment, engine: Engine) -> String {
+fn no_server(
+    component_context: &ComponentContext<'_>,
+    dump: &Attachment,
+    engine: Engine,
+    programs: &str,
+) -> String {
     let version = dump.version.as_deref().unwrap_or("an unknown version");
-    let (program, which) = match engine {
-        Engine::Postgres => ("postgres, initdb and pg_ctl", "of that version or a newer one"),
-        Engine::PostgresBase => ("postgres and pg_ctl", "of exactly that major version"),
-        Engine::Mysql => ("MySQL's own mysqld", "with its client"),
-        _ => ("mariadbd or mysqld", "with its client"),
-    };
+
     let pull = dump.details.get("image").map(|image| format!("pull the image {image}, ")).unwrap_or_default();
     let looked = component_context.component.bin_dir.as_deref().unwrap_or("the usual places");
     format!(
-        "the dump {} ({} {version}) needs {program} {which}, and there is none in {looked}; {pull}install the \
+        "the dump {} ({} {version}) needs {programs}, and there is none in {looked}; {pull}install the \
          server (it need not run), set `bin_dir`, or leave the dump out",
         dump.name,
         engine.name()

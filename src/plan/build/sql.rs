@@ -1,5 +1,7 @@
 //! Turns a verification query into a database client command.
 
+use crate::database::driver::Query;
+use crate::database::engines;
 use crate::database::throwaway::Throwaway;
 use crate::plan::build::component::ComponentContext;
 use crate::plan::error::PlanError;
@@ -17,19 +19,38 @@ pub fn probe(
 ) -> Result<Probe, PlanError> {
     let lacks = |key: &str| context.fault(format!("a verification lacks the key `{key}`"));
     let engine = verify.engine.as_deref().and_then(Engine::parse).ok_or_else(|| lacks("engine"))?;
-    let query = verify.query.as_deref().ok_or_else(|| lacks("query"))?;
-    let command = match engine {
-        Engine::Sqlite => sqlite(context, verify, query)?,
-        _ => client(context, verify, engine, query, server(context, verify, engine, servers)?),
+    let sql = verify.query.as_deref().ok_or_else(|| lacks("query"))?;
+    let (server, database) = if engine.is_embedded() {
+        (None, Some(file(context, verify)?))
+    } else {
+        (server(context, verify, engine, servers)?, verify.database.clone())
+    };
+    // Without a temporary server, the query goes to `host` or the machine's own.
+    let socket = server.map(Throwaway::socket);
+    let query = Query {
+        sql,
+        host: socket.as_deref().or(verify.host.as_deref()),
+        port: server.map(|server| server.port).or(verify.port),
+        user: verify.user.as_deref().or(server.map(Throwaway::user)),
+        database: database.as_deref(),
+        is_ours: server.is_some(),
+    };
+    let driver = engines::driver(server.map_or(engine, |server| server.engine));
+    let CommandLine { mut argv, user, .. } = driver.ask(&query).ok_or_else(|| lacks("engine"))?;
+    if let Some(server) = server {
+        argv[0] = server.program(&argv[0]);
+    }
+    let line = context.line(&Words(argv), server.is_none() && verify.inside);
+    let command = if engine.is_embedded() {
+        line
+    } else {
+        CommandLine { user, container: server.and_then(Throwaway::container), ..line }
     };
     Ok(Probe::Command { command, expect: verify.expect.clone(), contains: verify.contains.clone() })
 }
 
 fn is_engine(server: &Throwaway, engine: Engine) -> bool {
-    match server.engine {
-        Engine::Postgres | Engine::PostgresBase => engine == Engine::Postgres,
-        _ => matches!(engine, Engine::Mysql | Engine::Mariadb),
-    }
+    engines::facts(server.engine).dialect == engines::facts(engine).dialect
 }
 
 /// The temporary server that a query should go to, if any.
@@ -71,59 +92,10 @@ fn server<'s>(
     }
 }
 
-/// The client command for `server`. Without one, it connects to `host` or the machine's own server.
-fn client(
-    context: &ComponentContext<'_>,
-    verify: &VerifyFile,
-    engine: Engine,
-    query: &str,
-    server: Option<&Throwaway>,
-) -> CommandLine {
-    let is_postgres = engine == Engine::Postgres;
-    let name = match (engine, server.map(|server| server.engine)) {
-        (Engine::Postgres, _) => "psql",
-        (_, Some(Engine::Mysql)) | (Engine::Mysql, None) => "mysql",
-        _ => "mariadb",
-    };
-    let socket = server.map(Throwaway::socket);
-    let host = socket.as_deref().or(verify.host.as_deref());
-    let port = server.map_or(verify.port, |server| is_postgres.then_some(server.port));
-    let user = verify.user.as_deref().or(server.map(Throwaway::user));
-    let mut words = vec![server.map_or(name.to_owned(), |server| server.program(name))];
-    if is_postgres {
-        words.extend(["-X", "-A", "-t", "-q", "-w", "-v", "ON_ERROR_STOP=1", "-c", query].map(str::to_owned));
-        words.extend(host.map(|host| format!("--host={host}")));
-        words.extend(user.map(|user| format!("--username={user}")));
-    } else {
-        // The machine's configuration files apply only to its own server.
-        words.extend(server.map(|_| "--no-defaults".to_owned()));
-        words.extend(["--batch", "--skip-column-names", "--execute", query].map(str::to_owned));
-        let flag = |host: &str| if host.starts_with('/') { "--socket" } else { "--host" };
-        words.extend(host.map(|host| format!("{}={host}", flag(host))));
-        words.extend(user.map(|user| format!("--user={user}")));
-    }
-    words.extend(port.map(|port| format!("--port={port}")));
-    if is_postgres {
-        let database = verify.database.as_deref().or(host.map(|_| "postgres"));
-        words.extend(database.map(|name| format!("--dbname={name}")));
-    } else {
-        words.extend(verify.database.clone());
-    }
-    // The machine's own PostgreSQL uses peer authentication, so connect from the `postgres` account.
-    let account = (is_postgres && host.is_none() && user.is_none()).then(|| "postgres".to_owned());
-    let container = server.and_then(Throwaway::container);
-    CommandLine { user: account, container, ..context.line(&Words(words), server.is_none() && verify.inside) }
-}
-
-fn sqlite(
-    context: &ComponentContext<'_>,
-    verify: &VerifyFile,
-    query: &str,
-) -> Result<CommandLine, PlanError> {
+/// The path of an embedded database, as its client sees it.
+fn file(context: &ComponentContext<'_>, verify: &VerifyFile) -> Result<String, PlanError> {
     let file = verify.database.as_deref().ok_or_else(|| {
         context.fault("a SQLite verification lacks the key `database` (the file's path under the root)")
     })?;
-    let file = if verify.inside { file.to_owned() } else { below(context.root, file).display().to_string() };
-    let words = ["sqlite3", "-readonly", "-batch", &file, query].map(str::to_owned).to_vec();
-    Ok(context.line(&Words(words), verify.inside))
+    Ok(if verify.inside { file.to_owned() } else { below(context.root, file).display().to_string() })
 }

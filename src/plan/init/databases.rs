@@ -5,6 +5,7 @@
 
 use std::path::Path;
 
+use crate::database::engines;
 use crate::database::resident::{self, Resident};
 use crate::plan::file::model::{Component, OnFailure, TargetKind};
 use crate::plan::file::render::{Table, quoted};
@@ -58,7 +59,7 @@ pub fn is_loaded_in_rebuild(dump: &Attachment) -> bool {
 
 /// The options with which `database restore` loads one of the others there.
 pub fn options_after_rebuild(dump: &Attachment) -> String {
-    match resident::directory(dump).filter(|_| dump.engine() == Some(Engine::PostgresBase)) {
+    match resident::directory(dump).filter(|_| dump.engine().is_some_and(Engine::is_base_backup)) {
         _ if has_window(dump) => "--at latest --replace".into(),
         Some(directory) => format!("--to {}", escape::shell(directory)),
         None => "--replace".into(),
@@ -106,7 +107,7 @@ pub(super) fn add(context: &Context<'_>, draft: &mut Draft) {
         let version = dump.version.as_deref().unwrap_or_default();
         draft.below(&table, &format!("{}: {engine} {version}", dump.name));
         let is_program = dump.engine() == Some(Engine::Command)
-            || dump.engine() == Some(Engine::Redis) && !dump.details.contains_key("path");
+            || dump.engine().is_some_and(Engine::is_file) && !dump.details.contains_key("path");
         component.exclude.extend((in_sandbox && is_program).then(|| dump.name.clone()));
     }
     draft.beside(&table, "exclude", "loaded by a separate program: write a `command` for it");
@@ -124,12 +125,8 @@ pub(super) fn add(context: &Context<'_>, draft: &mut Draft) {
 
 /// A commented-out example verification, since only the user knows what a dump should contain.
 fn query(dump: &Attachment) -> Option<String> {
-    let (engine, database) = match dump.engine()? {
-        Engine::Postgres | Engine::PostgresBase => (Engine::Postgres, None),
-        Engine::Mysql | Engine::Mariadb => (Engine::Mysql, None),
-        Engine::Sqlite => (Engine::Sqlite, dump.details.get("path")),
-        Engine::Redis | Engine::Command => return None,
-    };
+    let (engine, expect) = engines::facts(dump.engine()?).dialect?;
+    let database = dump.details.get("path").filter(|_| engine.is_embedded());
     let mut subject = dump.files.iter().filter(|file| file.role == "dump").map(|file| &file.subject);
     let database = database.or(subject.rfind(|name| name.as_str() != "postgres"));
     Some(format!(
@@ -141,7 +138,6 @@ query = "SELECT count(*) > 1000 FROM orders"
 expect = {expect:?}"#,
         database = quoted(database.map_or("app", String::as_str)),
         engine = engine.name(),
-        expect = if engine == Engine::Postgres { "t" } else { "1" }
     ))
 }
 

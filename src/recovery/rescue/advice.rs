@@ -158,7 +158,7 @@ fn loading(
     let own = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).flat_map(|one| &one.attachments);
     let engine = own.filter(|dump| dump.name == name).find_map(Attachment::engine);
     let to = match (engine, problem) {
-        (Some(Engine::PostgresBase), _) => " --to DIR",
+        (Some(engine), _) if engine.is_base_backup() => " --to DIR",
         (Some(Engine::Command), _) => " --replace",
         // Replacing what is there might destroy what was just restored.
         (_, Problem::Occupied { .. } | Problem::Unconfirmed | Problem::Clash) => " --to ANOTHER-SERVER",

@@ -46,7 +46,11 @@ impl<'a> Available<'a> {
         words.extend(has_window(dump).then_some(["--at", "latest"]).into_iter().flatten());
         // A base backup of a whole cluster has no default destination.
         words.extend(
-            (dump.engine() == Some(Engine::PostgresBase)).then_some(["--to", "DIR"]).into_iter().flatten(),
+            dump.engine()
+                .is_some_and(Engine::is_base_backup)
+                .then_some(["--to", "DIR"])
+                .into_iter()
+                .flatten(),
         );
         Self {
             name: &dump.name,

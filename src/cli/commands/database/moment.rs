@@ -204,7 +204,7 @@ impl MomentArgs {
         context: &Context,
     ) -> Result<Target, Failure> {
         let original =
-            dump.details.get("data_directory").filter(|_| dump.engine() == Some(Engine::PostgresBase));
+            dump.details.get("data_directory").filter(|_| dump.engine().is_some_and(Engine::is_base_backup));
         let path = target.path.as_ref().or(original.filter(|_| stop.is_some() || self.standby)).cloned();
         let real = |path: &String| Path::new(path).canonicalize().unwrap_or_else(|_| path.into());
         let is_same_place = original.zip(path.as_ref()).is_some_and(|(one, other)| real(one) == real(other));

@@ -19,9 +19,9 @@ use crate::cli::commands::database::moment::{self, MomentArgs, Reached};
 use crate::cli::commands::database::place::parse_place;
 use crate::cli::commands::database::report::{self, ActionRow};
 use crate::cli::commands::database::{available, databases_of};
-use crate::database::caveats;
 use crate::database::manifest::{self, Manifest};
-use crate::database::restore::{self, Target};
+use crate::database::restore::Target;
+use crate::database::{caveats, engines, load};
 use crate::job::databases;
 use crate::plan::load::{Inherited, Loaded, Loader};
 use crate::recovery::server;
@@ -194,7 +194,7 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
     let target =
         args.moment.aim(target(args, &snapshot, attachment)?, stop, (&snapshot, attachment), context)?;
     args.moment.mind_later_segments(&reading, &target, (attachment, manifest.as_ref()), context)?;
-    let actions = restore::actions(attachment, manifest.as_ref(), &target)
+    let actions = load::actions(attachment, manifest.as_ref(), &target)
         .map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
     let id = snapshot.id.short();
     let mut rows: Vec<ActionRow<'_>> = actions.iter().map(|action| report::row_of(action, &id)).collect();
@@ -264,7 +264,7 @@ fn target(args: &RestoreArgs, snapshot: &Snapshot, attachment: &Attachment) -> R
     target.container = args.container.as_deref().map(running_container).transpose()?;
     let Some(place) = &args.to else { return Ok(target) };
     if attachment.engine().is_some_and(|engine| !engine.has_server()) {
-        let is_cluster = attachment.engine() == Some(Engine::PostgresBase);
+        let is_cluster = attachment.engine().is_some_and(Engine::is_base_backup);
         // The programs that run as the server's account start in `/`.
         target.path =
             Some(if is_cluster { absolute(place).to_string_lossy().into_owned() } else { place.clone() });
@@ -330,7 +330,7 @@ impl Loading<'_> {
         }
         let of = |is_there: bool| {
             let own = actions.iter().filter(|action| done.contains(action.id.as_str()) == is_there);
-            own.filter_map(|action| restore::completes(action.task()?, actions)).collect::<Vec<_>>()
+            own.filter_map(|action| load::completes(action.task()?, actions)).collect::<Vec<_>>()
         };
         // A database whose tables are in place may still lack its views and routines.
         let open = actions.iter().filter(|action| !done.contains(action.id.as_str()));
@@ -390,16 +390,13 @@ impl RestoreArgs {
 /// Suggests what to do about `failure`, if its reason is known.
 fn hint(attachment: &Attachment, failure: &Failure, cause: Option<Cause>) -> Option<String> {
     let engine = attachment.engine();
-    let unqualified = (engine == Some(Engine::Postgres) && failure.message().contains(" does not exist\n"))
-        .then(|| {
-            let why = "a function may refer to an object without its schema";
-            format!("{why}: `lifeboat man postgres` says how to load such a database")
-        });
+    let driver = engine.map(engines::driver);
+    let suspected = driver.and_then(|driver| driver.suspect(failure.message()));
     if cause.is_some_and(Cause::is_acceptable) {
         let how =
             "remove the cause and repeat the command, or add --accept to put in place what could be loaded";
         let loss = "with --replace, what could not be loaded is then gone from the live database too";
-        return Some(format!("{}{how}; {loss}", unqualified.map(|why| why + "; or ").unwrap_or_default()));
+        return Some(format!("{}{how}; {loss}", suspected.map(|why| why + "; or ").unwrap_or_default()));
     }
     // The servers say "already exists" of an object in a database that is loaded in place.
     if cause == Some(Cause::Exists) || failure.message().contains("already exists") {
@@ -412,8 +409,8 @@ fn hint(attachment: &Attachment, failure: &Failure, cause: Option<Cause>) -> Opt
             |name: &String| format!("wait until the server in the container {name} answers, and repeat this");
         return Some(attachment.details.get("container").map_or(hint, wait));
     }
-    if unqualified.is_some() {
-        return unqualified;
+    if suspected.is_some() {
+        return suspected;
     }
     // MySQL has the same words for a refused grant, but then names a line of the dump.
     let says = |words| failure.message().contains(words);
@@ -422,25 +419,15 @@ fn hint(attachment: &Attachment, failure: &Failure, cause: Option<Cause>) -> Opt
             "a snapshot holds no passwords: add --password-file FILE, or name another user with --to".into(),
         );
     }
-    if matches!(engine, Some(Engine::Mysql | Engine::Mariadb)) && failure.message().contains(" denied") {
-        let recorded = |name: &str| attachment.details.get(name).map(String::as_str);
-        let socket = recorded("socket").unwrap_or("/run/mysqld/mysqld.sock");
-        // The server authenticates its administrator by the client's Unix account.
-        let account = recorded("run_as").map_or("", |_| " --run-as root");
-        return Some(format!(
-            "this user may not load the dump; name an administrator, such as --to root@{socket}{account}"
-        ));
-    }
-    None
+    driver?.as_administrator(attachment, failure.message())
 }
 
 /// Suggests what to do if nothing was restored because `action` has failed.
 fn next(action: &Action, engine: Option<Engine>) -> String {
-    if action.task().is_some_and(restore::touches_nothing) {
+    if action.task().is_some_and(load::touches_nothing) {
         return "the existing data are unchanged; the same command continues where this one ended".into();
     }
-    if matches!(engine, Some(Engine::Mysql | Engine::Mariadb)) {
-        let state = "the database may now have the dump's tables, and lack triggers, views or routines";
+    if let Some(state) = engine.and_then(|engine| engines::facts(engine).half_loaded) {
         return format!("{state}; repeat the command to complete it ({RELOADS})");
     }
     match &action.operation {

@@ -28,6 +28,16 @@ impl fmt::Display for Engine {
 }
 
 impl Engine {
+    pub const ALL: [Engine; 7] = [
+        Engine::Postgres,
+        Engine::PostgresBase,
+        Engine::Mysql,
+        Engine::Mariadb,
+        Engine::Sqlite,
+        Engine::Redis,
+        Engine::Command,
+    ];
+
     pub fn name(self) -> &'static str {
         match self {
             Engine::Postgres => "postgres",
@@ -41,16 +51,7 @@ impl Engine {
     }
 
     pub fn parse(name: &str) -> Option<Self> {
-        let all = [
-            Engine::Postgres,
-            Engine::PostgresBase,
-            Engine::Mysql,
-            Engine::Mariadb,
-            Engine::Sqlite,
-            Engine::Redis,
-            Engine::Command,
-        ];
-        all.into_iter().find(|engine| engine.name() == name)
+        Self::ALL.into_iter().find(|engine| engine.name() == name)
     }
 
     /// True if a dump is loaded through a client into a server that has named databases.
@@ -61,6 +62,16 @@ impl Engine {
     /// True if a dump is restored as one file.
     pub fn is_file(self) -> bool {
         matches!(self, Engine::Sqlite | Engine::Redis)
+    }
+
+    /// True if the backup is a server's own files, which are restored into a directory.
+    pub fn is_base_backup(self) -> bool {
+        self == Engine::PostgresBase
+    }
+
+    /// True if the database is a file that its application opens without a server.
+    pub fn is_embedded(self) -> bool {
+        self == Engine::Sqlite
     }
 
     /// True if a dump is given to a program, and not written as files.

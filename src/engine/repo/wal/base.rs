@@ -48,7 +48,7 @@ impl Span {
     /// `None` unless `attachment` is a whole base backup with a known position. Earlier releases have not
     /// recorded when it finished, for which `stored` stands in.
     pub fn of(attachment: &Attachment, stored: Timestamp) -> Option<Self> {
-        if attachment.engine() != Some(Engine::PostgresBase) || attachment.fault.is_some() {
+        if !attachment.engine().is_some_and(Engine::is_base_backup) || attachment.fault.is_some() {
             return None;
         }
         let (range, timeline) = attachment.position.as_deref()?.split_once(", timeline ")?;
@@ -121,5 +121,5 @@ pub fn spans(bases: &[Base<'_>]) -> Vec<Span> {
 
 /// True if the job that made `attachment` asks for recovery to a point in time.
 pub fn has_window(attachment: &Attachment) -> bool {
-    attachment.engine() == Some(Engine::PostgresBase) && attachment.details.contains_key(WINDOW)
+    attachment.engine().is_some_and(Engine::is_base_backup) && attachment.details.contains_key(WINDOW)
 }

@@ -1,0 +1,139 @@
+//! What Lifeboat needs to know of a database engine. Each engine answers in its own folder; `engines` lists them.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::database::client::Source;
+use crate::database::restore::{Restore, RestoreError};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use crate::repo::snapshot::engine::Engine;
+use crate::system::action::{Action, CommandLine};
+
+/// The options of a restore that only some engines have.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Ability {
+    Only,
+    Rename,
+    Tables,
+    Accept,
+    Jobs,
+}
+
+pub trait Driver: Sync {
+    fn dump(
+        &self,
+        source: &Source,
+        into: &mut Attachment,
+        sink: &mut dyn Sink,
+    ) -> Result<(), ContributeError>;
+    /// The actions that load a dump, in order.
+    fn load(&self, restore: &Restore<'_>) -> Result<Vec<Action>, RestoreError>;
+    fn facts(&self) -> Facts;
+    /// Its server, if a restore needs one.
+    fn daemon(&self) -> Option<&dyn Daemon> {
+        None
+    }
+    /// Where the server in the directory `data` listens, if its files tell. Its clients then run as its account.
+    fn address_in(&self, _data: &Path) -> Option<io::Result<(Option<PathBuf>, Option<u16>)>> {
+        None
+    }
+    /// The command that prints the plain answer to `query`, if the engine takes SQL.
+    fn ask(&self, _query: &Query<'_>) -> Option<CommandLine> {
+        None
+    }
+    /// What is likely to be wrong with a dump whose load has failed with `message`.
+    fn suspect(&self, _message: &str) -> Option<String> {
+        None
+    }
+    /// How to connect instead, if `message` says that the user may not load `dump`.
+    fn as_administrator(&self, _dump: &Attachment, _message: &str) -> Option<String> {
+        None
+    }
+}
+
+#[derive(Default)]
+pub struct Facts {
+    pub abilities: &'static [Ability],
+    /// A directory with one of these programs can load a dump.
+    pub clients: &'static [&'static str],
+    pub password_variable: Option<&'static str>,
+    /// The databases that every server has.
+    pub common: &'static [&'static str],
+    /// The engine by which a plan names its SQL, and how its client prints "true".
+    pub dialect: Option<(Engine, &'static str)>,
+    /// The state of a database whose load was cut off after its first change, if a repeat mends that.
+    pub half_loaded: Option<&'static str>,
+    pub greeting: Option<Greeting>,
+}
+
+/// How to find a running server, and see whether it lets us in.
+pub struct Greeting {
+    pub processes: &'static [&'static str],
+    pub clients: &'static [&'static str],
+    /// The options for a socket and for a port.
+    pub flags: [&'static str; 2],
+    pub question: &'static [&'static str],
+    pub answer: &'static str,
+    /// The user to try if the client's own is refused.
+    pub other_user: Option<&'static str>,
+}
+
+pub struct Query<'a> {
+    pub sql: &'a str,
+    /// A name, or the path of a socket.
+    pub host: Option<&'a str>,
+    pub port: Option<u16>,
+    pub user: Option<&'a str>,
+    /// A name, or the path of an embedded database.
+    pub database: Option<&'a str>,
+    /// True for a temporary server, to which this machine's option files do not apply.
+    pub is_ours: bool,
+}
+
+/// The server of an engine: this machine's own, a temporary one, or that of a machine which is being rebuilt.
+pub trait Daemon {
+    fn usual(&self) -> Usual;
+    /// The engine whose server has made `dump`.
+    fn maker(&self, dump: &Attachment) -> Engine;
+    /// Whether `dir` has the server's programs.
+    fn is_in(&self, dir: &Path) -> bool;
+    /// The directory of a server that can load dumps of the version `major`; `Some(None)` if it is in `PATH`.
+    fn find(&self, major: Option<u32>) -> Option<Option<String>>;
+    /// Prints 1 if the server has `database`.
+    fn has(&self, restore: &Restore<'_>, database: &str) -> CommandLine;
+    /// Succeeds if the temporary server answers.
+    fn ping(&self, socket: &str, port: &str) -> CommandLine;
+    /// The command that starts this machine's server, and the address at which `message` says that none answers.
+    fn how_to_start<'m>(&self, message: &'m str) -> (Option<String>, Option<&'m str>);
+    /// That command, if the server which `message` misses is the packaged one, and has no data.
+    fn start_if_empty(&self, message: &str) -> Option<String>;
+    /// How a rebuild starts the server of `dump`, with its socket in the directory `place`.
+    fn revival<'a>(&self, dump: &'a Attachment, place: &str) -> Revival<'a>;
+}
+
+/// A server as its package sets it up, and a temporary one like it.
+pub struct Usual {
+    pub account: &'static str,
+    pub superuser: &'static str,
+    pub port: u16,
+    pub unit: &'static str,
+    /// The programs that a dump needs, for a message.
+    pub programs: &'static str,
+    /// What clients add to the directory of a temporary server's socket.
+    pub socket: &'static str,
+    /// The parts of the script that starts a temporary server.
+    pub start: &'static [&'static str],
+}
+
+pub struct Revival<'a> {
+    pub script: &'static str,
+    /// The script's arguments, after those that all have.
+    pub words: Vec<&'a str>,
+    /// The signal that stops the server.
+    pub signal: &'static str,
+    pub socket: String,
+    pub port: Option<&'static str>,
+    pub user: &'a str,
+    /// A script that reads the dump of the users to give the superuser its login, and the client for it.
+    pub login: Option<(&'static str, &'static str)>,
+}

@@ -1,0 +1,189 @@
+//! Finds and starts the server of MySQL or MariaDB.
+
+use std::fs;
+use std::path::Path;
+
+use crate::database::driver::{Daemon, Revival, Usual};
+use crate::database::restore::Restore;
+use crate::repo::snapshot::attachment::Attachment;
+use crate::repo::snapshot::engine::Engine;
+use crate::sys::command::{Input, Invocation};
+use crate::system::action::CommandLine;
+use crate::system::programs::find_program;
+
+/// Directories in the data directory of a new MariaDB.
+const MARIADB_OWN: [&str; 4] = ["mysql", "performance_schema", "sys", "lost+found"];
+
+/// A new server has `root` already, so the dump's statement that creates it has no effect.
+const ROOT_LOGIN: &str = r#"
+sed -n 's/^CREATE USER IF NOT EXISTS \(.root.@.localhost. .*\)/ALTER USER \1/p' | "$1" --no-defaults -uroot -S "$2""#;
+
+/// Starts the kind of server that produced the dump, if installed, because MySQL and MariaDB dumps are not
+/// fully compatible. A program with a MySQL name may in fact be MariaDB.
+const START: &str = r#"
+chown -- "$account:$group" "$data"
+server=mariadbd client=mariadb
+if [ "$6" = mysql ] && command -v mysqld > /dev/null || ! command -v mariadbd > /dev/null; then
+  server=mysqld client=mysql
+fi
+if [ ! -e "$base/made" ]; then
+  clear
+  case $("$server" --version) in
+    *MariaDB*)
+      as mariadb-install-db --no-defaults --datadir="$data" --auth-root-authentication-method=normal \
+        --skip-test-db > "$log" 2>&1 || give_up ;;
+    *) as "$server" --no-defaults --datadir="$data" --initialize-insecure > "$log" 2>&1 || give_up ;;
+  esac
+  : > "$base/made"
+fi
+as setsid "$server" --no-defaults --datadir="$data" --socket="$dir/mysqld.sock" --pid-file="$dir/pid" \
+  --bind-address=127.0.0.1 --port="$port" --innodb-flush-log-at-trx-commit=0 --skip-log-bin \
+  --loose-mysqlx=OFF --max-allowed-packet=1G --event-scheduler=OFF \
+  > "$log" 2>&1 < /dev/null &
+server=$!
+tries=0
+until "$client" --no-defaults -uroot -S "$dir/mysqld.sock" -e 'SELECT 1' > /dev/null 2>&1; do
+  tries=$((tries + 1))
+  [ "$tries" -lt 1200 ] && kill -0 "$server" 2> /dev/null || give_up
+  sleep 0.1
+done
+# MariaDB loads these on request. Those that are not installed are named if the dump needs them.
+printf "INSTALL SONAME '%s';\n" ha_archive ha_blackhole ha_rocksdb ha_mroonga auth_ed25519 auth_pam |
+  "$client" --no-defaults -uroot -S "$dir/mysqld.sock" --force > /dev/null 2>&1 || :
+"#;
+
+/// MySQL or MariaDB. Its client and its unit are called like the engine.
+pub struct Mysql(pub Engine);
+
+impl Daemon for Mysql {
+    fn usual(&self) -> Usual {
+        let programs = if self.0 == Engine::Mysql {
+            "MySQL's own mysqld with its client"
+        } else {
+            "mariadbd or mysqld with its client"
+        };
+        Usual {
+            account: "mysql",
+            superuser: "root",
+            port: 3306,
+            unit: self.0.name(),
+            programs,
+            socket: "/mysqld.sock",
+            start: &[START],
+        }
+    }
+
+    /// A dump made with MySQL's tools may come from a MariaDB server.
+    fn maker(&self, dump: &Attachment) -> Engine {
+        if dump.version.as_ref().is_some_and(|version| version.contains("MariaDB")) {
+            Engine::Mariadb
+        } else {
+            self.0
+        }
+    }
+
+    fn is_in(&self, dir: &Path) -> bool {
+        let all = |names: &[&str]| names.iter().all(|name| dir.join(name).is_file());
+        all(&["mariadbd", "mariadb-install-db", "mariadb"]) || all(&["mysqld", "mysql"])
+    }
+
+    fn find(&self, _: Option<u32>) -> Option<Option<String>> {
+        let all = |names: &[&str]| names.iter().all(|name| find_program(name).is_some());
+        if self.0 == Engine::Mysql {
+            // MariaDB also installs a `mysqld`, but cannot read every MySQL dump.
+            let is_mariadb = |path: &Path| path.canonicalize().is_ok_and(|path| path.ends_with("mariadbd"));
+            let server = find_program("mysqld").filter(|path| !is_mariadb(path))?;
+            let dir = server.parent().filter(|dir| self.is_in(dir));
+            return match dir {
+                Some(dir) => Some(Some(dir.to_string_lossy().into_owned())),
+                None => all(&["mysql"]).then_some(None),
+            };
+        }
+        let is_there = all(&["mariadbd", "mariadb-install-db"]) || all(&["mysqld"]);
+        (is_there && all(&["mariadb"])).then_some(None)
+    }
+
+    fn has(&self, restore: &Restore<'_>, database: &str) -> CommandLine {
+        restore.mysql_has(database)
+    }
+
+    fn ping(&self, socket: &str, _: &str) -> CommandLine {
+        CommandLine::new([self.0.name(), "--no-defaults", "-uroot", "-S", socket, "-e", "SELECT 1"])
+    }
+
+    fn how_to_start<'m>(&self, _: &'m str) -> (Option<String>, Option<&'m str>) {
+        (Some(start_command(self.0.name(), Path::new("/"))), None)
+    }
+
+    fn start_if_empty(&self, message: &str) -> Option<String> {
+        (self.0 == Engine::Mariadb && message.contains("/run/mysqld/mysqld.sock'")).then(empty_mariadb)?
+    }
+
+    fn revival<'a>(&self, _: &'a Attachment, place: &str) -> Revival<'a> {
+        Revival {
+            script: include_str!("resident.sh"),
+            words: Vec::new(),
+            signal: "TERM",
+            socket: format!("{place}/socket"),
+            port: None,
+            user: "root",
+            login: Some((ROOT_LOGIN, self.0.name())),
+        }
+    }
+}
+
+fn empty_mariadb() -> Option<String> {
+    let options = Invocation::new("/usr/sbin/mariadbd", ["--print-defaults"]).without_secrets();
+    let options = options.run(Input::Nothing, None).ok()?.text();
+    let data = options.split_whitespace().rev().find_map(|option| option.strip_prefix("--datadir="));
+    let data = Path::new(data.unwrap_or("/var/lib/mysql"));
+    let mut entries = fs::read_dir(data).into_iter().flatten().flatten().map(|entry| entry.path());
+    let create = if data.join("mysql").exists() {
+        let is_own = |path: &Path| !path.is_dir() || MARIADB_OWN.iter().any(|own| path.ends_with(own));
+        entries.all(|path| is_own(&path)).then_some("")
+    } else {
+        let is_empty = entries.all(|path| path.ends_with("lost+found"));
+        is_empty.then_some("mariadb-install-db --user=mysql --skip-test-db && ")
+    };
+    Some(format!("{}service mariadb start", create?))
+}
+
+fn start_command(engine: &str, root: &Path) -> String {
+    let is_there = |path: &str| root.join(path).exists();
+    if !["usr/sbin/mariadbd", "usr/sbin/mysqld", "usr/libexec/mariadbd"].iter().any(|path| is_there(path)) {
+        return if is_there("etc/debian_version") {
+            format!("apt-get install {engine}-server")
+        } else {
+            format!("install the server of {engine}, then `systemctl start {engine}`")
+        };
+    }
+    let has_script_only = !is_there("run/systemd/system") && is_there(&format!("etc/init.d/{engine}"));
+    let start =
+        if has_script_only { format!("service {engine} start") } else { format!("systemctl start {engine}") };
+    if is_there("var/lib/mysql/mysql") || !is_there("usr/bin/mariadb-install-db") {
+        start
+    } else {
+        format!("mariadb-install-db --user=mysql && {start}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_command_fits_what_is_installed() {
+        let root = tempfile::tempdir().unwrap();
+        let make = |path: &str| fs::create_dir_all(root.path().join(path)).unwrap();
+        make("etc/debian_version");
+        assert_eq!(start_command("mariadb", root.path()), "apt-get install mariadb-server");
+        make("usr/sbin/mariadbd");
+        make("usr/bin/mariadb-install-db");
+        assert_eq!(
+            start_command("mariadb", root.path()),
+            "mariadb-install-db --user=mysql && systemctl start mariadb"
+        );
+        make("var/lib/mysql/mysql");
+        assert_eq!(start_command("mariadb", root.path()), "systemctl start mariadb");
+    }
+}

@@ -1,0 +1,254 @@
+//! Finds and starts PostgreSQL's server.
+
+use std::fs;
+use std::path::Path;
+
+use crate::database::driver::{Daemon, Revival, Usual};
+use crate::database::restore::Restore;
+use crate::repo::snapshot::attachment::Attachment;
+use crate::repo::snapshot::engine::Engine;
+use crate::system::action::CommandLine;
+
+/// Databases in a new cluster: `postgres` and two templates.
+const POSTGRES_OWN: usize = 3;
+
+/// What a dump of PostgreSQL records of its cluster, in the order in which `resident.sh` takes it.
+pub const CLUSTER_FACTS: [&str; 5] = ["superuser", "template_encoding", "collate", "ctype", "data_checksums"];
+
+/// The detail with the directories of tablespaces, one on each line.
+pub const TABLESPACES: &str = "tablespace_directories";
+
+/// PostgreSQL's program directories, as the text before and after the major version.
+const POSTGRES_HOMES: [(&str, &str); 2] = [("/usr/lib/postgresql/", "/bin"), ("/usr/pgsql-", "/bin")];
+
+/// How many newer major versions to look for, beyond the requested one.
+const MAJORS_BEYOND: u32 = 8;
+
+/// Creates a cluster and marks it as complete. An incomplete cluster is recreated.
+const NEW: &str = r#"
+if [ ! -e "$base/made" ]; then
+  clear
+  chown -- "$account:$group" "$data"
+  chmod 0700 -- "$data"
+  as initdb -D "$data" -A trust -U postgres -E UTF8 --locale=C.UTF-8 --no-sync > "$log" 2>&1 || give_up
+  : > "$base/made"
+fi
+"#;
+
+/// Uses the files of a cluster that root has unpacked.
+const UNPACKED: &str = r#"
+chown -R -- "$account:$group" "$data"
+chmod 0700 -- "$data"
+rm -f -- "$data/postmaster.pid" "$data/standby.signal"
+"#;
+
+/// Starts PostgreSQL with fresh settings: the originals refer to the lost machine's files and libraries.
+const START: &str = r#"
+printf '%s\n' 'local all all trust' 'host all all 127.0.0.1/32 trust' > "$dir/hba"
+: > "$dir/ident"
+cat > "$dir/conf" <<END
+hba_file = '$dir/hba'
+ident_file = '$dir/ident'
+unix_socket_directories = '$dir'
+listen_addresses = '127.0.0.1'
+port = $port
+ssl = off
+archive_mode = off
+shared_preload_libraries = ''
+logging_collector = off
+fsync = off
+full_page_writes = off
+END
+as pg_ctl -D "$data" -l "$log" -w -t 120 -o "-c config_file=$dir/conf" start \
+  > /dev/null 2>&1 < /dev/null || give_up
+# In a sandbox, the file of a server that was just killed names the same process: pg_ctl takes it for ready.
+tries=0
+until as pg_isready -q -h "$dir" -p "$port"; do
+  tries=$((tries + 1))
+  [ "$tries" -lt 1200 ] || give_up
+  sleep 0.1
+done
+"#;
+
+/// By what it is started for.
+#[derive(Clone, Copy)]
+pub enum Postmaster {
+    Dump,
+    BaseBackup,
+}
+
+impl Daemon for Postmaster {
+    fn usual(&self) -> Usual {
+        let (programs, start) = match self {
+            Self::Dump => ("postgres, initdb and pg_ctl of that version or a newer one", &[NEW, START]),
+            Self::BaseBackup => ("postgres and pg_ctl of exactly that major version", &[UNPACKED, START]),
+        };
+        Usual {
+            account: "postgres",
+            superuser: "postgres",
+            port: 5432,
+            unit: "postgresql",
+            programs,
+            socket: "",
+            start,
+        }
+    }
+
+    fn maker(&self, _: &Attachment) -> Engine {
+        match self {
+            Self::Dump => Engine::Postgres,
+            Self::BaseBackup => Engine::PostgresBase,
+        }
+    }
+
+    fn is_in(&self, dir: &Path) -> bool {
+        let all = |names: &[&str]| names.iter().all(|name| dir.join(name).is_file());
+        all(&["postgres", "pg_ctl", "psql", "pg_isready"])
+            && (matches!(self, Self::BaseBackup) || all(&["initdb", "pg_restore"]))
+    }
+
+    fn find(&self, major: Option<u32>) -> Option<Option<String>> {
+        let lowest = major.unwrap_or(10);
+        let beyond = if matches!(self, Self::Dump) { MAJORS_BEYOND } else { 0 };
+        let mut dirs = (lowest..=lowest + beyond)
+            .flat_map(|version| POSTGRES_HOMES.map(|(before, after)| format!("{before}{version}{after}")));
+        dirs.find(|dir| self.is_in(Path::new(dir))).map(Some)
+    }
+
+    fn has(&self, restore: &Restore<'_>, database: &str) -> CommandLine {
+        restore.postgres_has(database)
+    }
+
+    fn ping(&self, socket: &str, port: &str) -> CommandLine {
+        CommandLine::new(["pg_isready", "-q", "-h", socket, "-p", port])
+    }
+
+    fn how_to_start<'m>(&self, message: &'m str) -> (Option<String>, Option<&'m str>) {
+        (start_command(Path::new("/"), looked_for(message)), looked_for(message))
+    }
+
+    fn start_if_empty(&self, message: &str) -> Option<String> {
+        looked_for(message).and_then(empty_postgres)
+    }
+
+    fn revival<'a>(&self, dump: &'a Attachment, place: &str) -> Revival<'a> {
+        let facts = CLUSTER_FACTS.map(|name| dump.details.get(name).map_or("", String::as_str));
+        Revival {
+            script: include_str!("resident.sh"),
+            words: facts.to_vec(),
+            signal: "INT",
+            socket: place.to_owned(),
+            port: Some("5432"),
+            user: if facts[0].is_empty() { "postgres" } else { facts[0] },
+            login: None,
+        }
+    }
+}
+
+/// The address at which `psql` found no server.
+fn looked_for(message: &str) -> Option<&str> {
+    Some(message.split_once("connection to server ")?.1.split_once(" failed")?.0)
+}
+
+fn empty_postgres(place: &str) -> Option<String> {
+    let command = start_command(Path::new("/"), Some(place))?;
+    let words: Vec<&str> = command.split(' ').collect();
+    let ["pg_createcluster" | "pg_ctlcluster", version, name, _] = words[..] else { return None };
+    let data = format!("/var/lib/postgresql/{version}/{name}");
+    let is_usual = match fs::read_to_string(format!("/etc/postgresql/{version}/{name}/postgresql.conf")) {
+        Ok(settings) => settings.contains(&format!("\ndata_directory = '{data}'")),
+        Err(_) => listens("", place),
+    };
+    let databases = fs::read_dir(format!("{data}/base")).into_iter().flatten().count();
+    (is_usual && databases <= POSTGRES_OWN).then_some(command)
+}
+
+/// The command that starts PostgreSQL: per cluster on Debian, a single service elsewhere. `None` if `place`
+/// is not the address of a local server.
+fn start_command(root: &Path, place: Option<&str>) -> Option<String> {
+    let names = |dir: &str| {
+        let entries = fs::read_dir(root.join(dir)).into_iter().flatten().flatten();
+        let mut names: Vec<String> =
+            entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
+        names.sort_by_key(|name| name.parse::<u32>().unwrap_or_default());
+        names
+    };
+    let is_elsewhere = |place: &str| {
+        place.starts_with("at ")
+            && !["\"localhost\"", "\"127.", "\"::1\""].iter().any(|own| place.contains(own))
+    };
+    if place.is_some_and(is_elsewhere) {
+        return None;
+    }
+    let versions = names("usr/lib/postgresql");
+    let Some(newest) = versions.last() else {
+        return Some(if root.join("etc/debian_version").exists() {
+            "apt-get install postgresql".into()
+        } else {
+            "install PostgreSQL's server, then `systemctl start postgresql`".into()
+        });
+    };
+    let mut clusters = versions.iter().rev().flat_map(|version| {
+        names(&format!("etc/postgresql/{version}")).into_iter().map(move |name| (version, name))
+    });
+    let mut clusters = clusters.by_ref().peekable();
+    if clusters.peek().is_none() {
+        return Some(format!("pg_createcluster {newest} main --start"));
+    }
+    let (version, name) = clusters.find(|(version, name)| {
+        let file = root.join(format!("etc/postgresql/{version}/{name}/postgresql.conf"));
+        let settings = fs::read_to_string(file).unwrap_or_default();
+        place.is_none_or(|place| listens(&settings, place))
+    })?;
+    Some(format!("pg_ctlcluster {version} {name} start"))
+}
+
+/// True if a server with `settings` would listen at `place`, an address as printed by `psql`.
+fn listens(settings: &str, place: &str) -> bool {
+    let setting = |name: &str, default: &str| {
+        let mut lines =
+            settings.lines().filter_map(|line| line.trim_start().strip_prefix(name)?.split('#').next());
+        lines.next_back().unwrap_or(default).trim_matches([' ', '\t', '=', '\'']).to_owned()
+    };
+    let port = setting("port", "5432");
+    let Some((directory, rest)) = place.split_once("/.s.PGSQL.") else {
+        return place.ends_with(&format!("port {port}"));
+    };
+    let directory = directory.trim_start_matches("on socket \"").trim_start_matches("/var");
+    let sockets = setting("unix_socket_directories", "/var/run/postgresql");
+    rest.trim_end_matches('"') == port
+        && sockets.split(',').any(|one| one.trim().trim_start_matches("/var") == directory)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_command_fits_what_is_installed() {
+        let root = tempfile::tempdir().unwrap();
+        let make = |path: &str| fs::create_dir_all(root.path().join(path)).unwrap();
+        make("etc/debian_version");
+        assert_eq!(start_command(root.path(), None).unwrap(), "apt-get install postgresql");
+        make("usr/lib/postgresql/9");
+        make("usr/lib/postgresql/15");
+        assert_eq!(start_command(root.path(), None).unwrap(), "pg_createcluster 15 main --start");
+        make("etc/postgresql/15/main");
+        assert_eq!(start_command(root.path(), None).unwrap(), "pg_ctlcluster 15 main start");
+        make("etc/postgresql/15/shop");
+        let settings =
+            "port = 5650   # (change requires restart)\nunix_socket_directories = '/run/postgresql'\n";
+        fs::write(root.path().join("etc/postgresql/15/shop/postgresql.conf"), settings).unwrap();
+        for (place, name) in [
+            ("on socket \"/var/run/postgresql/.s.PGSQL.5650\"", Some("shop")),
+            ("on socket \"/var/run/postgresql/.s.PGSQL.5432\"", Some("main")),
+            ("at \"localhost\" (127.0.0.1), port 5650", Some("shop")),
+            ("on socket \"/var/run/postgresql/.s.PGSQL.5651\"", None),
+            ("on socket \"/tmp/own/.s.PGSQL.5650\"", None),
+            ("at \"db1\" (10.0.0.1), port 5650", None),
+        ] {
+            let command = name.map(|name| format!("pg_ctlcluster 15 {name} start"));
+            assert_eq!(start_command(root.path(), Some(place)), command, "{place}");
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! PostgreSQL's dumps as an engine.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use crate::database::client::Source;
+use crate::database::driver::{Ability, Daemon, Driver, Facts, Greeting, Query};
+use crate::database::postgres::daemon::Postmaster;
+use crate::database::postgres::load::ALL_COMMON;
+use crate::database::restore::{Restore, RestoreError};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use crate::repo::snapshot::engine::Engine;
+use crate::system::action::{Action, CommandLine};
+
+pub struct Postgres;
+
+impl Driver for Postgres {
+    fn dump(
+        &self,
+        source: &Source,
+        into: &mut Attachment,
+        sink: &mut dyn Sink,
+    ) -> Result<(), ContributeError> {
+        source.dump_postgres(into, sink)
+    }
+
+    fn load(&self, restore: &Restore<'_>) -> Result<Vec<Action>, RestoreError> {
+        restore.postgres()
+    }
+
+    fn facts(&self) -> Facts {
+        Facts {
+            abilities: &[Ability::Only, Ability::Rename, Ability::Tables, Ability::Accept, Ability::Jobs],
+            // The programs are chosen by their versions.
+            clients: &[],
+            password_variable: Some("PGPASSWORD"),
+            common: &ALL_COMMON,
+            dialect: Some((Engine::Postgres, "t")),
+            half_loaded: None,
+            greeting: Some(Greeting {
+                processes: &["postgres", "postmaster"],
+                clients: &["psql"],
+                flags: ["-h", "-p"],
+                question: &["-XwAt", "-d", "postgres", "-c", "SELECT 1"],
+                answer: "1",
+                // A cluster's first user need not be called like the account that runs it.
+                other_user: Some("postgres"),
+            }),
+        }
+    }
+
+    fn daemon(&self) -> Option<&dyn Daemon> {
+        Some(&Postmaster::Dump)
+    }
+
+    fn address_in(&self, data: &Path) -> Option<io::Result<(Option<PathBuf>, Option<u16>)>> {
+        Some(fs::read_to_string(data.join("postmaster.pid")).map(|text| {
+            // The fourth line has the port, the fifth the directory of the socket.
+            let mut lines = text.lines().skip(3);
+            let port = lines.next().and_then(|port| port.trim().parse().ok());
+            (lines.next().filter(|socket| !socket.is_empty()).map(|socket| data.join(socket)), port)
+        }))
+    }
+
+    fn ask(&self, query: &Query<'_>) -> Option<CommandLine> {
+        let Query { sql, host, port, user, database, .. } = *query;
+        let mut line =
+            CommandLine::new(["psql", "-X", "-A", "-t", "-q", "-w", "-v", "ON_ERROR_STOP=1", "-c", sql]);
+        line.argv.extend(host.map(|host| format!("--host={host}")));
+        line.argv.extend(user.map(|user| format!("--username={user}")));
+        line.argv.extend(port.map(|port| format!("--port={port}")));
+        line.argv.extend(database.or(host.map(|_| "postgres")).map(|name| format!("--dbname={name}")));
+        // The machine's own server uses peer authentication, so connect from the `postgres` account.
+        line.user = (host.is_none() && user.is_none()).then(|| "postgres".to_owned());
+        Some(line)
+    }
+
+    fn suspect(&self, message: &str) -> Option<String> {
+        let why = "a function may refer to an object without its schema";
+        message
+            .contains(" does not exist\n")
+            .then(|| format!("{why}: `lifeboat man postgres` says how to load such a database"))
+    }
+}
