@@ -30,6 +30,7 @@ use crate::repo::tree::sqlite::{LOGS, torn_of};
 use crate::sys::meta::owners::Owners;
 use crate::sys::space::free;
 use crate::system::action::{Action, CommandLine};
+use crate::system::script::script;
 use crate::text::{escape, format};
 
 /// The role of an exact copy. Older snapshots have SQL text instead, with the role `dump`.
@@ -45,33 +46,7 @@ const MARK: &str = "--lifeboat-copy-follows--";
 /// If the query cannot run at all, it runs for each table, so that one table does not hide damage in others.
 ///
 /// A single read transaction covers the whole copy; otherwise every write would restart it.
-const SCRIPT: &str = r#"
-set -e
-sqlite=$1 uri=$2 above=$3 query=$4 mark=$5
-for old in "$above"/lifeboat-sqlite.*; do
-  if [ -O "$old" ] && ! kill -0 "${old##*.}" 2> /dev/null; then rm -rf -- "$old"; fi
-done
-dir=$above/lifeboat-sqlite.$$
-mkdir -m 0700 -- "$dir"
-trap 'cd /; rm -rf -- "$dir"' EXIT
-trap 'exit 1' HUP INT TERM
-cd -- "$dir"
-"$sqlite" -batch -bail -init /dev/null "$uri" > /dev/null <<END
-.timeout 60000
-BEGIN;
-PRAGMA schema_version;
-.backup main copy
-COMMIT;
-END
-ask() { "$sqlite" -batch -init /dev/null copy "$@"; }
-each="SELECT printf('$query(%Q);', name) FROM sqlite_master WHERE type = 'table' AND rootpage > 0"
-[ -z "$query" ] || ask "$query" 2>&1 || { ask "$each" | ask 2>&1 | grep -vx ok; } || :
-echo "$mark"
-exec 3< copy
-cd /
-rm -rf -- "$dir"
-trap - EXIT
-exec cat <&3"#;
+const SCRIPT: &str = script!("sqlite/script.sh");
 
 impl Source {
     pub(super) fn dump_sqlite(

@@ -18,6 +18,7 @@ use crate::database::throwaway::image::Image;
 use crate::repo::snapshot::engine::Engine;
 use crate::system::action::task::{DumpTask, Task};
 use crate::system::action::{Action, Check, CommandLine, Stage};
+use crate::system::script::script;
 
 /// The directory for the servers of a run, below the root.
 const DATA: &str = ".lifeboat-databases";
@@ -25,32 +26,10 @@ const DATA: &str = ".lifeboat-databases";
 const SOCKETS: &str = "/run/lifeboat";
 
 /// Common setup for all engines: creates the directories, and mounts the data where the server can reach it.
-const PREPARE: &str = r#"
-set -eu
-umask 022
-base=$1 dir=$2 account=$3 bin=$4 port=$5
-group=$(id -g -- "$account")
-as() { setpriv --reuid="$account" --regid="$group" --init-groups -- "$@"; }
-mkdir -p -- "$base/data" "$dir/data"
-mountpoint -q -- "$dir/data" || mount --bind -- "$base/data" "$dir/data"
-if [ -n "$bin" ] && ! as test -x "$bin"; then
-  # The account may not pass through the directories above the installation, such as /root.
-  bin=$(realpath -- "$bin")
-  mkdir -p -- "$dir/programs"
-  mountpoint -q -- "$dir/programs" || mount --bind -- "${bin%/*}" "$dir/programs"
-  bin=$dir/programs/${bin##*/}
-fi
-PATH="${bin:+$bin:}$PATH"
-data=$dir/data log=$dir/log
-touch -- "$log"
-chown -- "$account:$group" "$dir" "$log"
-clear() { find "$data" -mindepth 1 -delete; }
-"#;
+const PREPARE: &str = script!("throwaway/prepare.sh");
 
 /// Defines `give_up`, which prints the end of the server's log and fails.
-const GIVE_UP: &str = r#"
-give_up() { echo "the server does not start:" >&2; tail -n 20 -- "$log" >&2 || :; exit 1; }
-"#;
+const GIVE_UP: &str = script!("throwaway/give_up.sh");
 
 /// A server that a run starts for itself.
 #[derive(Clone)]

@@ -14,4 +14,5 @@ pub mod model;
 pub mod parse;
 pub mod programs;
 pub mod rebuild;
+pub mod script;
 pub mod volume;

@@ -13,26 +13,16 @@ use crate::sys::command::{Input, Invocation};
 use crate::sys::owner::Owner;
 use crate::sys::process;
 use crate::system::container::inside::Inside;
+use crate::system::script::script;
 
 /// The files that are being tried, and those that they have replaced. Base backups leave both out.
 pub const NEW: &str = "pgsql_tmp.lifeboat-new";
 const OLD: &str = "pgsql_tmp.lifeboat-old";
 
-const WRITE: &str = r#"
-mkdir -p -- "${1%/*}"
-rm -f -- "$1"
-cat > "$1"
-chmod "$2" "$1""#;
+const WRITE: &str = script!("home/write.sh");
 
 /// Moves the files of `$1` into `$2`, one rename each, and keeps those that were there in `$3`.
-const INSTALL: &str = r#"
-command -v sync > /dev/null || sync() { :; }
-rm -rf -- "$3"
-mkdir -p -- "$2" "$3"
-for file in "$2"/*; do [ ! -f "$file" ] || ln -- "$file" "$3" 2> /dev/null || cp -p -- "$file" "$3"; done
-for file in "$1"/*; do [ ! -f "$file" ] || { sync "$file"; mv -f -- "$file" "$2"; }; done
-rm -rf -- "$1"
-sync "$2""#;
+const INSTALL: &str = script!("home/install.sh");
 
 pub struct Home<'a> {
     source: &'a Source,

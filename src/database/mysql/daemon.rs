@@ -10,47 +10,17 @@ use crate::repo::snapshot::engine::Engine;
 use crate::sys::command::{Input, Invocation};
 use crate::system::action::CommandLine;
 use crate::system::programs::find_program;
+use crate::system::script::script;
 
 /// Directories in the data directory of a new MariaDB.
 const MARIADB_OWN: [&str; 4] = ["mysql", "performance_schema", "sys", "lost+found"];
 
 /// A new server has `root` already, so the dump's statement that creates it has no effect.
-const ROOT_LOGIN: &str = r#"
-sed -n 's/^CREATE USER IF NOT EXISTS \(.root.@.localhost. .*\)/ALTER USER \1/p' | "$1" --no-defaults -uroot -S "$2""#;
+const ROOT_LOGIN: &str = script!("daemon/root_login.sh");
 
 /// Starts the kind of server that produced the dump, if installed, because MySQL and MariaDB dumps are not
 /// fully compatible. A program with a MySQL name may in fact be MariaDB.
-const START: &str = r#"
-chown -- "$account:$group" "$data"
-server=mariadbd client=mariadb
-if [ "$6" = mysql ] && command -v mysqld > /dev/null || ! command -v mariadbd > /dev/null; then
-  server=mysqld client=mysql
-fi
-if [ ! -e "$base/made" ]; then
-  clear
-  case $("$server" --version) in
-    *MariaDB*)
-      as mariadb-install-db --no-defaults --datadir="$data" --auth-root-authentication-method=normal \
-        --skip-test-db > "$log" 2>&1 || give_up ;;
-    *) as "$server" --no-defaults --datadir="$data" --initialize-insecure > "$log" 2>&1 || give_up ;;
-  esac
-  : > "$base/made"
-fi
-as setsid "$server" --no-defaults --datadir="$data" --socket="$dir/mysqld.sock" --pid-file="$dir/pid" \
-  --bind-address=127.0.0.1 --port="$port" --innodb-flush-log-at-trx-commit=0 --skip-log-bin \
-  --loose-mysqlx=OFF --max-allowed-packet=1G --event-scheduler=OFF \
-  > "$log" 2>&1 < /dev/null &
-server=$!
-tries=0
-until "$client" --no-defaults -uroot -S "$dir/mysqld.sock" -e 'SELECT 1' > /dev/null 2>&1; do
-  tries=$((tries + 1))
-  [ "$tries" -lt 1200 ] && kill -0 "$server" 2> /dev/null || give_up
-  sleep 0.1
-done
-# MariaDB loads these on request. Those that are not installed are named if the dump needs them.
-printf "INSTALL SONAME '%s';\n" ha_archive ha_blackhole ha_rocksdb ha_mroonga auth_ed25519 auth_pam |
-  "$client" --no-defaults -uroot -S "$dir/mysqld.sock" --force > /dev/null 2>&1 || :
-"#;
+const START: &str = script!("daemon/start.sh");
 
 /// MySQL or MariaDB. Its client and its unit are called like the engine.
 pub struct Mysql(pub Engine);

@@ -22,58 +22,33 @@ use crate::system::action::task::{Cause, STATUSES, Task};
 use crate::system::action::through::Scope;
 use crate::system::action::through::{Through, Trial};
 use crate::system::action::{Action, Check, CommandLine, Stdin};
+use crate::system::script::script;
 
 /// The marker table's name after the tables have been moved into place.
 const PLACED: &str = "lifeboat_placed";
 
 /// Runs the statements that a query returns. They are sent as one batch, so the server executes them all even
 /// if the client dies.
-const GENERATED: &str = r#"
-query=$1
-shift
-statements=$(printf '%s' "$query" | "$@") || exit 1
-[ -z "$statements" ] || printf 'DELIMITER //\n%s//\n' "$statements" | "$@""#;
+const GENERATED: &str = script!("load/generated.sh");
 
 /// Runs the statements that a query returns, and fails at a timeout or a missing privilege.
-const WAIT: &str = r#"
-probes=$("$@") || exit 1
-! printf '%s\n' "$probes" | "$@" --force 2>&1 | grep -aE '^ERROR (1044|1142|1205) ' >&2"#;
+const WAIT: &str = script!("load/wait.sh");
 
 /// Fails if a query returns the names of any databases.
-const NONE_EXISTS: &str = r#"
-found=$("$@") || exit 1
-[ -z "$found" ] && exit 0
-printf '%s\n' 'these databases already exist:' "$found" >&2
-exit "$EXISTS""#;
+const NONE_EXISTS: &str = script!("load/none_exists.sh");
 
 /// Runs all statements, whichever fail, and keeps the first errors in `$errors`. Fails unless the last
 /// statement was reached. The client also prints each failed statement, which may be of any size.
-const FORCED: &str = r#"
-said=$({ "$@" --force --binary-mode --comments --skip-reconnect --max-allowed-packet=1G 2>&1 ||
-  echo "ERROR: $1 exited with status $?"; } | grep -a -e '^ERROR' -e '^--lifeboat-end--$' |
-  grep -av '^ERROR [0-9]* ([0-9A-Z]*) at line 1:' | cut -c 1-240)
-errors=$(printf '%s\n' "$said" | sed -n '/^ERROR/p' | sed -n '1,8p; 9s/.*/and more errors/p')
-case $said in
-  *--lifeboat-end--) ;;
-  *) printf '%s\n' "${errors:-the client ended too early}" >&2; exit 1 ;;
-esac
-"#;
+const FORCED: &str = script!("load/forced.sh");
 
 /// Runs all statements, whichever fail, and prints only the errors and our own marks.
-const TRYING: &str = r#"
-"$@" --force --binary-mode --comments --skip-reconnect --unbuffered --max-allowed-packet=1G 2>&1 |
-  grep -a -e '^ERROR' -e '^--lifeboat-' | cut -c 1-400"#;
+const TRYING: &str = script!("load/trying.sh");
 
 /// Follows `FORCED`, and creates the marker table with the errors as its comment.
-const MARK: &str = r#"
-errors=$(printf '%s' "$errors" | tr "'\134" '"/' | LC_ALL=C tr -c '\n -~' '?')
-printf "CREATE TABLE lifeboat_loaded (x INT PRIMARY KEY) COMMENT '%s';\n" "$errors" | "$@""#;
+const MARK: &str = script!("load/mark.sh");
 
 /// Follows `FORCED`, and exits with `$status` if there were errors.
-const REPORT: &str = r#"
-[ -z "$errors" ] && exit 0
-printf '%s\n' "$errors" >&2
-exit "$status""#;
+const REPORT: &str = script!("load/report.sh");
 
 impl Restore<'_> {
     pub fn mysql(&self) -> Result<Vec<Action>, RestoreError> {

@@ -8,6 +8,7 @@ use crate::database::restore::Restore;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::engine::Engine;
 use crate::system::action::CommandLine;
+use crate::system::script::script;
 
 /// Databases in a new cluster: `postgres` and two templates.
 const POSTGRES_OWN: usize = 3;
@@ -25,50 +26,13 @@ const POSTGRES_HOMES: [(&str, &str); 2] = [("/usr/lib/postgresql/", "/bin"), ("/
 const MAJORS_BEYOND: u32 = 8;
 
 /// Creates a cluster and marks it as complete. An incomplete cluster is recreated.
-const NEW: &str = r#"
-if [ ! -e "$base/made" ]; then
-  clear
-  chown -- "$account:$group" "$data"
-  chmod 0700 -- "$data"
-  as initdb -D "$data" -A trust -U postgres -E UTF8 --locale=C.UTF-8 --no-sync > "$log" 2>&1 || give_up
-  : > "$base/made"
-fi
-"#;
+const NEW: &str = script!("daemon/new.sh");
 
 /// Uses the files of a cluster that root has unpacked.
-const UNPACKED: &str = r#"
-chown -R -- "$account:$group" "$data"
-chmod 0700 -- "$data"
-rm -f -- "$data/postmaster.pid" "$data/standby.signal"
-"#;
+const UNPACKED: &str = script!("daemon/unpacked.sh");
 
 /// Starts PostgreSQL with fresh settings: the originals refer to the lost machine's files and libraries.
-const START: &str = r#"
-printf '%s\n' 'local all all trust' 'host all all 127.0.0.1/32 trust' > "$dir/hba"
-: > "$dir/ident"
-cat > "$dir/conf" <<END
-hba_file = '$dir/hba'
-ident_file = '$dir/ident'
-unix_socket_directories = '$dir'
-listen_addresses = '127.0.0.1'
-port = $port
-ssl = off
-archive_mode = off
-shared_preload_libraries = ''
-logging_collector = off
-fsync = off
-full_page_writes = off
-END
-as pg_ctl -D "$data" -l "$log" -w -t 120 -o "-c config_file=$dir/conf" start \
-  > /dev/null 2>&1 < /dev/null || give_up
-# In a sandbox, the file of a server that was just killed names the same process: pg_ctl takes it for ready.
-tries=0
-until as pg_isready -q -h "$dir" -p "$port"; do
-  tries=$((tries + 1))
-  [ "$tries" -lt 1200 ] || give_up
-  sleep 0.1
-done
-"#;
+const START: &str = script!("daemon/start.sh");
 
 /// By what it is started for.
 #[derive(Clone, Copy)]

@@ -21,6 +21,7 @@ use crate::database::restore::{Restore, RestoreError, Stages, wrong};
 use crate::repo::snapshot::attachment::AttachedFile;
 use crate::system::action::task::{STATUSES, Task};
 use crate::system::action::{Action, Check, CommandLine, Fallback};
+use crate::system::script::script;
 
 /// The maintenance database, which always exists and is used for connecting.
 const COMMON: &str = "postgres";
@@ -39,9 +40,7 @@ const OBJECTS: &str = include_str!("load/objects.sh");
 const PLACE: &str = include_str!("load/place.sh");
 
 /// Fails if the query on standard input finds databases.
-const NONE_EXISTS: &str = r#"
-there=$(sql postgres) || exit 1
-[ -z "$there" ] || fail "$EXISTS" "these databases already exist: $there""#;
+const NONE_EXISTS: &str = script!("load/none_exists.sh");
 
 /// True for a database that every server has.
 pub fn is_common(name: &str) -> bool {

@@ -3,13 +3,10 @@
 use crate::database::restore::Restore;
 use crate::system::action::CommandLine;
 use crate::system::action::task::STATUSES;
+use crate::system::script::script;
 
 /// Fails if a file exists.
-const NOT_THERE: &str = r#"
-if [ -e "$1" ]; then
-  echo "$1 is there already" >&2
-  exit "$EXISTS"
-fi"#;
+const NOT_THERE: &str = script!("files/not_there.sh");
 
 impl Restore<'_> {
     /// Commands that fail if `path` exists; empty if it may be replaced.

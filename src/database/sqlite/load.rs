@@ -8,27 +8,11 @@ use crate::database::restore::{Restore, RestoreError, wrong};
 use crate::database::sqlite::{COPY, EXAMINE};
 use crate::system::action::task::STATUSES;
 use crate::system::action::{Action, CommandLine};
+use crate::system::script::script;
 
 /// Fails if the destination is a directory, or if a program has open a file that `$3` says is replaced, since
 /// it would keep writing to a deleted file. Also removes stale temporary files.
-const BEGIN_SQLITE: &str = r#"
-part=$1 file=$2 replaces=$3
-if [ -d "$file" ]; then
-  echo "$file is a directory: name the file in it" >&2
-  exit 1
-fi
-if [ -e "$file" ] && [ -n "$replaces" ]; then
-  open=$(find -L /proc/[0-9]*/fd -maxdepth 1 -samefile "$file" 2> /dev/null)
-  for one in $open; do
-    # `find` itself had it open.
-    [ "$one" -ef "$file" ] || continue
-    one=${one#/proc/}
-    echo "$file is open in process ${one%%/*}: stop that process, and try again" >&2
-    exit 1
-  done
-fi
-mkdir -p -- "$(dirname -- "$file")"
-rm -f -- "$part" "$part-journal" "$part-wal" "$part-shm""#;
+const BEGIN_SQLITE: &str = script!("load/begin.sh");
 
 /// Writes an exact copy, which stays private until its owner and mode are set.
 const WRITE_SQLITE: &str = r#"umask 077; cat > "$1""#;
@@ -36,51 +20,15 @@ const WRITE_SQLITE: &str = r#"umask 077; cat > "$1""#;
 /// Moves a SQLite file into place, with the old file's owner and mode, or else those recorded in the dump.
 /// First the old log is checkpointed into the old file, so that an interruption loses nothing. Then the log
 /// is removed, because it would otherwise be applied to the new file.
-const PLACE_SQLITE: &str = r#"
-set -e
-part=$1 file=$2 owner=$3 mode=$4 sqlite=$5
-if [ -e "$file" ]; then
-  chown --reference="$file" "$part"
-  chmod --reference="$file" "$part"
-  "$sqlite" -batch -init /dev/null "$file" 'PRAGMA wal_checkpoint(TRUNCATE)' > /dev/null 2>&1 || :
-elif [ -n "$mode" ]; then
-  chown "$owner" "$part" 2> /dev/null || echo "$file belongs to $(id -un) now, not to $owner" >&2
-  chmod "$mode" "$part"
-fi
-sync -- "$part"
-rm -f -- "$file-wal" "$file-shm" "$file-journal"
-mv -fT -- "$part" "$file"
-sync -- "$(dirname -- "$file")""#;
+const PLACE_SQLITE: &str = script!("load/place.sh");
 
 /// Fails if the examination `$@` finds anything. It cannot run without the application's own functions,
 /// collations and tokenizers, and versions of SQLite differ in which of them it needs.
-const EXAMINE_SQLITE: &str = r#"
-found=$("$@" 2>&1)
-case $?:$found in
-  0:ok | *'no such '* | *'unknown function'* | *tokenizer* | *'vtable constructor'* | *'SQL logic error'*) exit 0 ;;
-  12[67]:*) status=127 ;;
-  *) status=$FLAWED ;;
-esac
-printf '%s\n' "the copy is not sound: $found" >&2
-exit "$status""#;
+const EXAMINE_SQLITE: &str = script!("load/examine.sh");
 
 /// Copies tables from `$1` into `$2` by the statements that the query `$6` returns, unless the query `$7`
 /// finds them there. If there is no `$2` yet, they replace `$1`, and `PLACE_SQLITE` follows.
-const TABLES_SQLITE: &str = r#"
-part=$1 file=$2 sqlite=$5
-ask() { "$sqlite" -batch -bail -init /dev/null -cmd '.timeout 60000' "$@"; }
-fail() { rm -f -- "$part" "$part.new" "$part-wal" "$part-shm"; exit "$1"; }
-umask 077
-rm -f -- "$part.new"
-if [ -e "$file" ]; then into=$file; else into=$part.new; fi
-there=$(ask "$into" "$7") || fail 1
-[ -z "$there" ] || { printf '%s\n' "these tables already exist:" "$there" >&2; fail "$EXISTS"; }
-statements=$(ask "$part" "$6") || fail 1
-case $statements in '!'*) printf '%s\n' "${statements%%;*}" | cut -c 2- >&2; fail 1 ;; esac
-printf '%s\n' "$statements" | ask "$into" > /dev/null || fail 1
-[ "$into" != "$file" ] || fail 0
-mv -f -- "$into" "$part"
-"#;
+const TABLES_SQLITE: &str = script!("load/tables.sh");
 
 impl Restore<'_> {
     pub fn sqlite(&self) -> Result<Vec<Action>, RestoreError> {

@@ -10,32 +10,13 @@ use crate::repo::snapshot::attachment::Attachment;
 use crate::system::action::{Action, Check, CommandLine};
 use crate::system::container::Runtime;
 use crate::system::container::inside::Inside;
+use crate::system::script::script;
 
 /// Starts an idle container, after removing those of killed runs. It ends by itself after a week.
-const RUN: &str = r#"
-set -eu
-runtime=$1 name=$2 image=$3 base=$4
-for id in $("$runtime" ps -aq --filter label=lifeboat.sandbox); do
-  its=$("$runtime" inspect --format '{{index .Config.Labels "lifeboat.sandbox"}}' "$id") || continue
-  { [ -d "$its" ] && [ "$its" != "$base" ]; } || "$runtime" rm -fv "$id" > /dev/null || :
-done
-mkdir -p -- "$base"
-"$runtime" run -d --rm --pull=never --name "$name" --label "lifeboat.sandbox=$base" --network none \
-  --security-opt no-new-privileges --stop-timeout 0 --no-healthcheck --user 0 -v "$base:/lifeboat:Z" \
-  --entrypoint sleep "$image" 604800 > /dev/null
-"$runtime" exec "$name" sh -c 'mkdir -p /lifeboat/data "$1" && chown -R "$2:" /lifeboat "$1"' sh "$5" "$6"
-"#;
+const RUN: &str = script!("image/run.sh");
 
 /// What `PREPARE` defines, for a script that runs as the server's account already.
-const PREPARE_INSIDE: &str = r#"
-set -eu
-base=$1 dir=$2 account=$3 port=$5
-PATH="${4:+$4:}$PATH"
-group=$(id -g) data=$base/data log=$dir/log
-as() { "$@"; }
-setsid() { "$@"; }
-clear() { rm -rf -- "$data"/* "$data"/.[!.]*; }
-"#;
+const PREPARE_INSIDE: &str = script!("image/prepare_inside.sh");
 
 /// An image on this machine.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -19,42 +19,16 @@ use crate::system::action::CommandLine;
 use crate::system::action::recovery::{Purpose, Recovery};
 use crate::system::action::task::Cause;
 use crate::system::container::Runtime;
+use crate::system::script::script;
 
 const OPENED: &str = "/proc/self/fd/5";
-const AS_OWNER: &str = r#"
-exec 5< "$1" && cd / && uid=$2 gid=$3 groups=$4 && shift 4 && exec setpriv --reuid="$uid" --regid="$gid" "$groups" -- "$@""#;
+const AS_OWNER: &str = script!("server/as_owner.sh");
 
 /// Prints the first directory, among the arguments and in `PATH`, with the server of the major version `$1`.
-const FIND: &str = r#"
-major=$1
-shift
-IFS=:
-for dir in "$@" $PATH /usr/local/bin /usr/bin; do
-  case $("$dir/postgres" --version 2> /dev/null) in
-    *") $major."* | *") $major"[a-z]*) printf '%s\n' "$dir"; exit ;;
-  esac
-done"#;
+const FIND: &str = script!("server/find.sh");
 
 /// Runs a server in `$1` until it is ready, or ends by itself; also if we are killed. Its descriptors 3 and 4 lead to us.
-const SERVE: &str = r#"
-data=$1
-shift
-exec 3<&0 4>&1 < /dev/null >&2
-cd /
-"$@" &
-server=$!
-trap 'kill -QUIT "$server"; exit 1' HUP TERM
-trap '' PIPE
-is_ready() {
-  while read -r line; do [ "$line" != ready ] || return 0; done < "$data/postmaster.pid"
-  return 1
-} 2> /dev/null
-while kill -0 "$server" 2> /dev/null; do
-  if is_ready; then echo ready >&4; kill -INT "$server"; break; fi
-  sleep 0.02
-done
-wait "$server"
-echo "ended $?" >&4"#;
+const SERVE: &str = script!("server/serve.sh");
 
 /// The most lines of a server's log that a message quotes.
 const QUOTED_MAX: usize = 12;

@@ -5,22 +5,15 @@ use crate::database::restore::{Restore, Stages};
 use crate::repo::snapshot::attachment::AttachedFile;
 use crate::system::action::CommandLine;
 use crate::system::action::through::Through;
+use crate::system::script::script;
 
 /// Creates users and grants their privileges. Ignores errors about missing objects, because the dump may
 /// contain grants on dropped tables and routines, or on databases that are not being restored. Existing
 /// foreign servers are kept.
-const GRANT: &str = r#"
-said=$("$@" --force 2>&1 > /dev/null)
-wrong=$(printf '%s\n' "$said" | grep '^ERROR' | grep -Ev '^ERROR (1049|1146|1305|1476) ')
-[ -z "$wrong" ] && exit 0
-printf '%s\n' "$wrong" >&2
-exit 1"#;
+const GRANT: &str = script!("users/grant.sh");
 
 /// Runs the further arguments on the lines of input that contain no line of `$1`.
-const WITHOUT: &str = r#"
-unwanted=$1
-shift
-LC_ALL=C grep -avF -e "$unwanted" | "$@""#;
+const WITHOUT: &str = script!("users/without.sh");
 
 impl Restore<'_> {
     /// The commands that restore users and grants. A copy under another name gets none of its original's, and the

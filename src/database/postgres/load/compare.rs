@@ -12,6 +12,7 @@ use crate::repo::snapshot::attachment::AttachedFile;
 use crate::system::action::contents::Format;
 use crate::system::action::task::{DIFFERS, Task};
 use crate::system::action::{Action, CommandLine, Stdout};
+use crate::system::script::script;
 
 /// PostgreSQL before this version wrote floating-point numbers in another way than any later one can.
 const EXACT: u32 = 12;
@@ -19,40 +20,19 @@ const EXACT: u32 = 12;
 const OTHER_COUNTS: &str = "LB072";
 
 /// Sets `$place` to the first of three names that the server has.
-const FIND: &str = r#"
-place=$(first_of "$1" "$2" "$3") || exit 1
-[ -n "$place" ] || fail 1 "the server has no database $1"
-shift 3"#;
+const FIND: &str = script!("compare/find.sh");
 
 /// Reports a load that was kept despite errors.
-const WAS_FLAWED: &str = r#"
-there=$(first_of "$1") || exit 1
-[ -z "$there" ] || fail "$FLAWED" "the load of $2 had errors""#;
+const WAS_FLAWED: &str = script!("compare/was_flawed.sh");
 
 /// Runs the counts on standard input. `$1` is the SQLSTATE of a difference.
-const COUNT: &str = r#"
-PGCLIENTENCODING=UTF8
-said=$(sql "$place" -v VERBOSITY=verbose 2>&1) && exit 0
-case $said in
-  *"ERROR:  $1"*) status=$DIFFERS ;;
-  *'ERROR:  42P01'* | *'ERROR:  3F000'*) status=$TABLE_ABSENT ;;
-  *) status=1 ;;
-esac
-fail "$status" "$(printf '%s\n' "$said" | sed -e '/^LOCATION: /d' -e 's/^.*ERROR:  [0-9A-Z]*: //')""#;
+const COUNT: &str = script!("compare/count.sh");
 
 /// Prints the data in the dump, of all tables or of those that the arguments name.
-const DUMPED: &str = r#"
-[ $# -gt 0 ] || exec "${bin}pg_restore" --data-only --file=-
-keep_dump 0
-choose "$@"
-use "$(chosen 'own|needed')"
-whole_dump | "${bin}pg_restore" --data-only "--use-list=$LIST" --file=-"#;
+const DUMPED: &str = script!("compare/dumped.sh");
 
 /// Runs the query `$1` in the encoding of the dump.
-const LOADED: &str = r#"
-PGCLIENTENCODING=$("${bin}pg_restore" --use-list=/dev/null --file=- | sed -n "s/^SET client_encoding = '\(.*\)';\$/\1/p")
-[ -n "$PGCLIENTENCODING" ] || fail 1 'the dump does not say what its encoding is'
-printf 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;\n%s' "$1" | sql "$place""#;
+const LOADED: &str = script!("compare/loaded.sh");
 
 impl Restore<'_> {
     /// Compares the database of `file`, which has no `stage` if it is loaded in place.

@@ -6,29 +6,20 @@ use crate::database::restore::Restore;
 use crate::repo::snapshot::attachment::AttachedFile;
 use crate::system::action::task::Task;
 use crate::system::action::{Action, CommandLine};
+use crate::system::script::script;
 
 const ROLES: &str = include_str!("roles.sh");
 
 /// Runs the roles file on standard input. Fails and prints the warnings if existing roles differ. The file
 /// is stored, and its warnings have nothing but `$1` to be known by.
-const KEPT_ROLES: &str = r#"
-said=$(grep -v '^GRANT .* GRANTED BY .*;$' | sql postgres -v ON_ERROR_STOP=0 2>&1 > /dev/null)
-case $said in *"$1"*) fail 1 "$(printf '%s\n' "$said" | sed 's/^\(psql:.* \)\{0,1\}WARNING:  //')" ;; esac"#;
+const KEPT_ROLES: &str = script!("globals/kept_roles.sh");
 
 /// Creates missing tablespace directories, owned by `$1`, where permitted. Errors are ignored, because the
 /// server reports any problem with the directories.
-const DIRECTORIES: &str = r#"
-sed -n "s/^SELECT 'CREATE TABLESPACE .* LOCATION ''\(\/.*\)'';' WHERE NOT EXISTS .*/\1/p" |
-while IFS= read -r place; do
-  [ -e "$place" ] || { mkdir -p -- "$place" && chmod 700 "$place" && chown "$1" "$place"; }
-done 2> /dev/null
-exit 0"#;
+const DIRECTORIES: &str = script!("globals/directories.sh");
 
 /// Creates tablespaces with their owners, and adds `$1` to an error.
-const TABLESPACES: &str = r#"
-text=$(cat) || exit 1
-printf '%s\n' "$text" | make_roles
-printf '%s\n' "$text" | sql postgres || fail 1 "$1""#;
+const TABLESPACES: &str = script!("globals/tablespaces.sh");
 
 impl Restore<'_> {
     fn reading(&self, file: &AttachedFile, command: CommandLine) -> CommandLine {

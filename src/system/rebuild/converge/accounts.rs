@@ -10,6 +10,7 @@ use crate::system::model::Sensitive;
 use crate::system::model::accounts::{Password, User};
 use crate::system::rebuild::converge::{Converge, chain};
 use crate::system::rebuild::request::Rebuild;
+use crate::system::script::script;
 
 /// Sets the password hashes of the accounts named in `$0`, from the captured `shadow` on standard input.
 const PASSWORDS: &str = "awk -F: -v names=\" $0 \" \
@@ -17,20 +18,7 @@ const PASSWORDS: &str = "awk -F: -v names=\" $0 \" \
 
 /// Applies usermod options to the user `$0`, one at a time. Skips a shell that does not exist, and skips the
 /// home directory if the user has running processes (usermod status 8).
-const SETTLE: &str = r#"
-while [ $# -gt 0 ]; do
-    if [ "$1" = -s ] && [ -n "$2" ] && ! [ -x "$2" ]; then
-        echo "$0 keeps its shell: $2 is not installed" >&2
-    else
-        usermod "$1" "$2" "$0" || {
-            status=$?
-            [ $status = 8 ] && [ "$1" = -d ] || exit $status
-            echo "$0 keeps its home directory: the user has running processes" >&2
-        }
-    fi
-    shift 2
-done
-"#;
+const SETTLE: &str = script!("accounts/settle.sh");
 
 #[derive(Default)]
 struct Made {

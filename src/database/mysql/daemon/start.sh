@@ -1,0 +1,30 @@
+# shellcheck shell=sh disable=SC2015,SC2154
+chown -- "$account:$group" "$data"
+server=mariadbd client=mariadb
+if [ "$6" = mysql ] && command -v mysqld > /dev/null || ! command -v mariadbd > /dev/null; then
+  server=mysqld client=mysql
+fi
+if [ ! -e "$base/made" ]; then
+  clear
+  case $("$server" --version) in
+    *MariaDB*)
+      as mariadb-install-db --no-defaults --datadir="$data" --auth-root-authentication-method=normal \
+        --skip-test-db > "$log" 2>&1 || give_up ;;
+    *) as "$server" --no-defaults --datadir="$data" --initialize-insecure > "$log" 2>&1 || give_up ;;
+  esac
+  : > "$base/made"
+fi
+as setsid "$server" --no-defaults --datadir="$data" --socket="$dir/mysqld.sock" --pid-file="$dir/pid" \
+  --bind-address=127.0.0.1 --port="$port" --innodb-flush-log-at-trx-commit=0 --skip-log-bin \
+  --loose-mysqlx=OFF --max-allowed-packet=1G --event-scheduler=OFF \
+  > "$log" 2>&1 < /dev/null &
+server=$!
+tries=0
+until "$client" --no-defaults -uroot -S "$dir/mysqld.sock" -e 'SELECT 1' > /dev/null 2>&1; do
+  tries=$((tries + 1))
+  [ "$tries" -lt 1200 ] && kill -0 "$server" 2> /dev/null || give_up
+  sleep 0.1
+done
+# MariaDB loads these on request. Those that are not installed are named if the dump needs them.
+printf "INSTALL SONAME '%s';\n" ha_archive ha_blackhole ha_rocksdb ha_mroonga auth_ed25519 auth_pam |
+  "$client" --no-defaults -uroot -S "$dir/mysqld.sock" --force > /dev/null 2>&1 || :
