@@ -88,3 +88,29 @@ _ => "the address of --tell is assumed to be a ping address of Healthchecks; --t
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::app::fixture::Scripted;
+
+    /// The kind that is settled for an unknown address, and how many lines the person has seen.
+    fn kind_after(answers: &[&str], is_absent: bool) -> (Option<&'static str>, usize) {
+        let console = Scripted::answering(answers);
+        let person = Person { is_absent, context: &console.context(Default::default(), &[]) };
+        (person.hook_type("https://example.org/in", None).ok(), console.said().len())
+    }
+
+    #[test]
+    fn a_mistaken_answer_is_asked_again_twice() {
+        assert_eq!(kind_after(&[""], false), (Some("webhook"), 1));
+        assert_eq!(kind_after(&["slak", " Slack "], false), (Some("slack"), 3));
+        assert_eq!(kind_after(&["a", "b", "c", "slack"], false), (None, 5));
+    }
+
+    #[test]
+    fn a_guess_is_taken_only_on_request_and_with_a_warning() {
+        assert_eq!(kind_after(&[], false), (None, 1));
+        assert_eq!(kind_after(&["slack"], true), (Some("webhook"), 1));
+    }
+}

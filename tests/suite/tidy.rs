@@ -205,11 +205,17 @@ fn is_word(c: char) -> bool {
 }
 
 #[test]
-fn the_files_of_plans_and_of_the_command_line_import_each_other_in_no_circle() {
+fn the_parts_of_the_large_folders_import_each_other_in_no_circle() {
     let sources = sources("src");
-    for folder in
-        ["src/plan", "src/cli", "src/cli/commands", "src/cli/commands/runbook", "src/cli/commands/database"]
-    {
+    for folder in [
+        "src/app",
+        "src/database",
+        "src/plan",
+        "src/cli",
+        "src/cli/commands",
+        "src/cli/commands/runbook",
+        "src/cli/commands/database",
+    ] {
         assert_eq!(circle(folder, &sources), [""; 0], "{folder}");
     }
     let source = |name: &str, text: &str| Source::new(name.into(), text.into());
@@ -306,6 +312,26 @@ fn one_file_spells_the_prefixes_of_a_repository() {
         complaints.extend(found.map(|(at, _)| format!("{}:{}: use ObjectKind", source.name, at + 1)));
     }
     expect_none(complaints);
+}
+
+/// Others ask `database::engines` or `store::place`, so that a new engine or store needs no change there.
+#[test]
+fn few_files_name_an_engine_or_a_scheme() {
+    let naming = |words: &[&str], homes: &[&str]| -> Vec<String> {
+        let names = |one: &Source| {
+            one.text.lines().take(one.tests_from).any(|line| words.iter().any(|word| line.contains(word)))
+        };
+        let outside =
+            sources("src").into_iter().filter(|one| !homes.iter().any(|home| one.name.contains(home)));
+        outside.filter(names).map(|one| one.name).collect()
+    };
+    let engines = naming(
+        &["Engine::Postgres", "Engine::Mysql", "Engine::Mariadb", "Engine::Sqlite", "Engine::Redis"],
+        &["database/postgres", "database/cluster", "database/mysql", "database/sqlite", "database/redis"],
+    );
+    let schemes = naming(&["\"s3://", "(\"s3\" |", "\"sftp:", "\"ssh:"], &["engine/store/"]);
+    assert!((1..=5).contains(&engines.len()), "{engines:?}");
+    assert!((1..=5).contains(&schemes.len()), "{schemes:?}");
 }
 
 #[test]
