@@ -1,4 +1,4 @@
-//! Macros for command boilerplate: help examples and JSON objects.
+//! Macros for command boilerplate: help examples, JSON objects and requests.
 
 /// The examples in a command's help, with remarks: `examples! { "lifeboat version": "Show the version." }`.
 macro_rules! examples {

@@ -1,8 +1,8 @@
-//! Floor 11: the command line. Only this floor reads the environment and ends the process.
+//! Floor 17: the command line.
 //!
-//! The flags (`args`) are merged with the environment and the configuration (`context`), and a module in
-//! `commands` turns them into calls to the lower floors. Every exit path goes through `exit`. The CLI is part
-//! of the library rather than the binary, so that tests and the manual can use its definition.
+//! The flags (`args`), the environment and the `terminal` make an `app::context`. A module in `commands` calls the lower
+//! floors with it, and prints the result. The command line is part of the library rather than the binary, so that tests
+//! and the manual can use its definition.
 
 #[macro_use]
 mod macros;

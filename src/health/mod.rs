@@ -11,7 +11,7 @@
 //! - `kind`: the list of all kinds of problems; `overview`: the problems by host; `digest`: the same as a message
 //! - `change`: detects backups in which suspiciously much has changed
 //!
-//! Left out: reading the configuration and asking the repository (`cli::health`).
+//! Left out: reading the configuration and asking the repository (`oversight::health`).
 
 pub mod change;
 pub mod digest;

@@ -1,7 +1,7 @@
 //! Records of runs: one small file for each kind of run and its subject, in the state directory.
 //!
 //! After every attempt, a command puts its figures in `Activity::figures`, then writes its record through
-//! `cli::notifying::ended`. Read one record with `Records::load("drill", "home")`, or all with
+//! `notifying::ended`. Read one record with `Records::load("drill", "home")`, or all with
 //! `Records::list`. The last success and its figures survive later failures. Daily summaries are kept for a
 //! year.
 

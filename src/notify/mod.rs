@@ -12,7 +12,7 @@
 //! - `flapping`: problems that come and go; `digest`: the daily summary
 //! - `channel`: one file for each service; `disabled`: channels whose receiver wants no more messages
 //!
-//! This module has no background thread, and leaves reading the configuration and secrets to `cli`.
+//! This module has no background thread, and leaves reading the configuration and secrets to `notifying`.
 
 pub mod alarm;
 pub mod channel;

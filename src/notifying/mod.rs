@@ -1,4 +1,4 @@
-//! Notifications for commands: turns a result into an event for the configured recipients.
+//! Floor 12: turns a result into an event for the configured recipients.
 //!
 //! A notification never fails a command, or delays it for longer than `[notify] wait`. An event that cannot
 //! be delivered stays in the outbox, and the next command, `notify flush` or `watch` tries again.

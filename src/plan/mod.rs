@@ -5,7 +5,7 @@
 //! (`predict`). The built plan is data, and its id is its hash. Only `apply` acts: it keeps a journal, checks
 //! before it overwrites, continues after a crash, and leaves a record that improves the next prediction.
 //!
-//! Actions for disks and databases are in `system`; output and prompts are in `cli`.
+//! Actions for disks and databases are in `system`; output and prompts are in `app::operator`.
 
 pub mod apply;
 pub mod artefact;

@@ -154,7 +154,7 @@ fn expect_unattended(request: &Request, context: &Context) -> Result<(), Failure
     if request.schedule.as_deref() == Some(NEVER) { Ok(()) } else { bucket::expect_access(context) }
 }
 
-pub fn expect_secrets(context: &Context) -> Result<(), Failure> {
+fn expect_secrets(context: &Context) -> Result<(), Failure> {
     let Some(lost) = health::lost_secrets(context.settings()?).pop() else { return Ok(()) };
     Err(Failure::new(ErrorKind::Failed, lost.text).hint(format!("enter the secret again: {}", lost.command)))
 }

@@ -38,7 +38,7 @@ pub struct Request {
 }
 
 /// `path` as a scheduled run needs it: absolute, and without `..`, which systemd refuses.
-pub fn settled(path: &Path) -> PathBuf {
+fn settled(path: &Path) -> PathBuf {
     let mut settled = PathBuf::new();
     for name in std::path::absolute(path).unwrap_or_else(|_| path.to_owned()).components() {
         if name == Component::ParentDir {
@@ -52,7 +52,7 @@ pub fn settled(path: &Path) -> PathBuf {
 }
 
 /// Whether `name` selects the task: by its own name, or by the job that it backs up.
-pub fn is_selected(name: &str, task: &str) -> bool {
+fn is_selected(name: &str, task: &str) -> bool {
     name == task || format!("backup-{}", plain(name)) == task
 }
 
@@ -134,7 +134,7 @@ fn problem(what: &str, tasks: &[Task]) -> Option<Problem> {
 }
 
 /// The activity for alarms about a task that cannot start.
-pub fn activity(task: &Task) -> Activity {
+fn activity(task: &Task) -> Activity {
     let (job, repository) = (task.job().cloned(), Some(task.repository.clone()));
     Activity { job, repository, ..Activity::begin("schedule", &task.name) }
 }
@@ -145,19 +145,19 @@ fn raise(task: &Task, context: &Context) {
 }
 
 /// Raises an alarm if the timer of `watch` was deleted: `watch` notices that for the other tasks only.
-pub fn look_after_watch(place: &Place, context: &Context) {
+fn look_after_watch(place: &Place, context: &Context) {
     let tasks = tasks(context).unwrap_or_default();
     place.remember(tasks.iter(), context);
     let lost = tasks.iter().filter(|task| task.name == WATCH && place.has_lost(task, context));
     lost.for_each(|task| raise(task, context));
 }
 
-pub fn repository_of(task: &Task, context: &Context) -> Result<RepositoryChoice, Failure> {
+fn repository_of(task: &Task, context: &Context) -> Result<RepositoryChoice, Failure> {
     let named = JobSettings { repository: Some(task.repository.clone()), ..JobSettings::default() };
     context.repository(Some(&named))
 }
 
 /// Ends the alarm for a task that could not start. The title must not suggest that the task has run.
-pub fn resolve(task: &Task, context: &Context) {
+fn resolve(task: &Task, context: &Context) {
     notifying::resolve(context, &Activity { says: Some("is active again".into()), ..activity(task) }, None);
 }

@@ -1,6 +1,6 @@
 //! Kinds of failure: the only mapping from errors to exit statuses.
 //!
-//! Every module's error enum has a `kind()` that returns an `ErrorKind`. Only `cli` turns a kind into a
+//! Every module's error enum has a `kind()` that returns an `ErrorKind`. Only `app` turns a kind into a
 //! process exit status. The manual's EXIT STATUS table is rendered from this list.
 
 /// The kind of a failure, as far as scripts need to distinguish it.

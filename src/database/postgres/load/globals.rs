@@ -60,4 +60,4 @@ impl Restore<'_> {
 }
 
 /// The end of the message about a tablespace that cannot be created.
-pub const WITHOUT_SPACES: &str = "databases are loaded into the server's default tablespace instead";
+const WITHOUT_SPACES: &str = "databases are loaded into the server's default tablespace instead";

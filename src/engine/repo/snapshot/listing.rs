@@ -11,7 +11,7 @@ use crate::store::client::Client;
 use crate::store::kind::ObjectKind;
 
 /// The objects of all records, with those that spares stand in for.
-pub fn stored(client: &Client, keyring: &Keyring) -> Result<Vec<ObjectMeta>, SnapshotError> {
+pub(in crate::repo) fn stored(client: &Client, keyring: &Keyring) -> Result<Vec<ObjectMeta>, SnapshotError> {
     spares::list(client, keyring, ObjectKind::Snapshot.prefix()).map_err(SnapshotError::Store)
 }
 

@@ -168,7 +168,7 @@ impl S3Options {
                 related.lock = Some(LockMode::parse(&value).ok_or("`lock` is governance or compliance")?)
             }
             "lock-for" => related.lock_for = Some(time(name, &value, Duration::MAX)?),
-            // The rest are former options: see `cli::former`.
+            // The rest are former options: see `settings::former`.
             "storage-class-packs" => related.packs_class = Some(word(name, value)?),
             "connect-timeout" => self.connect_timeout = single_timeout()?,
             "first-byte-timeout" => self.first_byte_timeout = single_timeout()?,
