@@ -24,8 +24,8 @@ macro_rules! guides {
 
 /// Every guide, by group.
 pub const GUIDES: &[Guide] = guides! {
-    "Set up": "migrating", "scheduling", "notifications", "kits", "keys", "fleet", "databases", "postgres",
-        "mysql", "sqlite", "redis", "containers", "disks";
+    "Set up": "installing", "migrating", "scheduling", "notifications", "kits", "keys", "fleet", "databases",
+        "postgres", "mysql", "sqlite", "redis", "containers", "disks";
     "Run": "monitoring", "retention", "checks", "parity", "copies", "drills", "memory", "large";
     "Recover": "disaster", "browsing", "versions", "mounting", "point-in-time", "rebuild", "plans", "runbooks";
     "Stores": "stores", "ssh", "replicas", "object-lock", "cold-storage", "file-systems";
