@@ -1,11 +1,13 @@
 //! `manifest.json`: describes the dumps beside it, so they can be restored with or without Lifeboat.
 
+pub mod layout;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use crate::database::client::{fault, file};
-use crate::database::cluster::layout::Layout;
+use crate::database::manifest::layout::Layout;
 use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
 use crate::system::action::contents::Contents;
 

@@ -7,7 +7,7 @@ use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::database::cluster::archiver::{ADDRESSES, DIRECTORY, address, missing_store};
 use crate::database::cluster::configuration::{lines, setting};
-use crate::database::cluster::layout::Layout;
+use crate::database::manifest::layout::Layout;
 use crate::health::logs::{Note, look, new_note};
 use crate::health::picture::LogHealth;
 use crate::repo::open::Repository;

@@ -15,7 +15,7 @@ use crate::base::role::Role;
 use crate::database::client::Source;
 use crate::database::cluster::archiver::{ADDRESSES, DIRECTORY, KEY, address, address_line};
 use crate::database::cluster::home::{Home, NEW};
-use crate::database::cluster::layout::Layout;
+use crate::database::manifest::layout::Layout;
 use crate::repo::keys::slots::contents::Contents;
 use crate::repo::keys::slots::{NewSlot, create_unlocked};
 use crate::repo::open::Repository;

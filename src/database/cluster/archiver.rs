@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use serde::Deserialize;
 
 use crate::database::client::Source;
-use crate::database::cluster::layout::Layout;
+use crate::database::manifest::layout::Layout;
 use crate::database::postgres::psql;
 use crate::repo::snapshot::attachment::ContributeError;
 use crate::store::directory_of;

@@ -1,7 +1,7 @@
 //! A whole cluster of PostgreSQL: its base backups, the archiving of its log, and its recovery.
 //!
 //! A cluster is a set of places: the data directory, each tablespace, the target of `pg_wal`, and the
-//! configuration. [`layout`] describes them from the server's own answers, and all else works from that.
+//! configuration. `manifest::layout` describes them from the server's own answers, and all else works from that.
 //!
 //! Every base backup holds the log from its beginning to its end. So it can be restored long after the window has
 //! passed, whatever any release prunes.
@@ -10,7 +10,6 @@ pub mod archiver;
 pub mod configuration;
 pub mod driver;
 pub mod home;
-pub mod layout;
 pub mod load;
 pub mod recover;
 mod save;

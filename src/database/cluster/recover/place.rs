@@ -10,8 +10,8 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, lchown, symlink};
 use std::path::{Path, PathBuf};
 
-use crate::database::cluster::layout::UNSAVED;
 use crate::database::cluster::recover::error::{RecoveryError, cannot};
+use crate::database::manifest::layout::UNSAVED;
 use crate::sys::owner::Owner;
 use crate::sys::process;
 use crate::sys::stat::Stat;

@@ -16,13 +16,13 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use std::thread;
 
 use crate::base::monitor::Event;
-use crate::database::cluster::layout::UNSAVED;
 use crate::database::cluster::recover::Supply;
 use crate::database::cluster::recover::error::{RecoveryError, cannot};
 use crate::database::cluster::recover::fetch::{Fetched, link_tablespace, write};
 use crate::database::cluster::recover::place::{names, remove};
 use crate::database::cluster::recover::server::{ASK, FATAL, NOT_ARCHIVED, Run, Server};
 use crate::database::cluster::recover::site::Site;
+use crate::database::manifest::layout::UNSAVED;
 use crate::repo::wal::authors::Reader;
 use crate::repo::wal::base::Span;
 use crate::repo::wal::control::{Control, Limits};

@@ -6,9 +6,9 @@
 use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::{ErrorKind, chain};
-use crate::database::cluster::layout::Layout;
 use crate::database::cluster::recover::Supply;
 use crate::database::cluster::recover::error::RecoveryError;
+use crate::database::manifest::layout::Layout;
 use crate::database::throwaway::image::Image;
 use crate::sys::command::{Cut, Input, Invocation};
 use crate::sys::dialogue::Dialogue;

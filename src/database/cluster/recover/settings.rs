@@ -9,13 +9,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::database::cluster::configuration::{self, Configuration, Reader, names_place};
-use crate::database::cluster::layout::{ConfigurationPaths, joined};
 use crate::database::cluster::recover::Supply;
 use crate::database::cluster::recover::error::{RecoveryError, cannot};
 use crate::database::cluster::recover::fetch::{AUTO, Fetched, write};
 use crate::database::cluster::recover::place::{exists, make_private, make_way, names, remove, with_suffix};
 use crate::database::cluster::recover::replay::{ORIGINS, Replayed, origins_setting};
 use crate::database::cluster::recover::site::Site;
+use crate::database::manifest::layout::{ConfigurationPaths, joined};
 use crate::repo::wal::name::File;
 use crate::sys::file::sync_file_system;
 use crate::sys::process;

@@ -8,10 +8,10 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
-use crate::database::cluster::layout::{Layout, TABLESPACES};
 use crate::database::cluster::recover::error::{RecoveryError, cannot};
 use crate::database::cluster::recover::place::{Place, real, remove};
 use crate::database::cluster::recover::{Supply, journal};
+use crate::database::manifest::layout::{Layout, TABLESPACES};
 use crate::sys::owner::Owner;
 use crate::system::action::recovery::{Occupant, Recovery};
 use crate::text::escape::path as shown;

@@ -7,11 +7,11 @@ use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::PathBuf;
 
-use crate::database::cluster::layout::moved;
 use crate::database::cluster::recover::error::{RecoveryError, cannot};
 use crate::database::cluster::recover::journal::{Move, VERSION, WORK, journal, undo};
 use crate::database::cluster::recover::place::{Place, exists, names, relink, remove};
 use crate::database::cluster::recover::site::{LOG, Site};
+use crate::database::manifest::layout::moved;
 use crate::sys::exact_path::ExactPath;
 use crate::sys::file::{sync_dir, sync_file_system};
 

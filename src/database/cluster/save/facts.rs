@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 
-use crate::database::cluster::layout::{ConfigurationPaths, Layout, Tablespace};
+use crate::database::manifest::layout::{ConfigurationPaths, Layout, Tablespace};
 use crate::database::postgres::session::Session;
 use crate::repo::snapshot::attachment::ContributeError;
 use crate::system::container::inside::Found;

@@ -8,8 +8,8 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use crate::database::client::fault;
-use crate::database::cluster::layout::DATA;
 use crate::database::cluster::save::Saving;
+use crate::database::manifest::layout::DATA;
 use crate::repo::snapshot::attachment::{ContributeError, Fill, Sink};
 use crate::repo::wal::name::{File, Lsn};
 use crate::repo::wal::object::FILE_MAX_BYTES;

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::database::cluster::layout::UNSAVED;
 use crate::database::cluster::recover::error::{RecoveryError, cannot};
 use crate::database::cluster::recover::place::{Place, exists, is_mount_point, names, real, remove};
 use crate::database::cluster::recover::site::{LOG, Site, UNFINISHED};
 use crate::database::cluster::recover::{Supply, journal};
 use crate::database::cluster::{PLACE, TAR};
+use crate::database::manifest::layout::UNSAVED;
 use crate::repo::wal::base::SYSTEM;
 use crate::repo::wal::local::system_of;
 use crate::sys::holders::{data_elsewhere, holders, identity};

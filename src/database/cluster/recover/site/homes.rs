@@ -5,12 +5,12 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::database::cluster::layout::{TABLESPACES, joined};
 use crate::database::cluster::recover::Supply;
 use crate::database::cluster::recover::error::RecoveryError;
 use crate::database::cluster::recover::place::{Place, is_mount_point, names, real};
 use crate::database::cluster::recover::site::admit::of_original;
 use crate::database::cluster::recover::site::{Home, LOG, Site};
+use crate::database::manifest::layout::{TABLESPACES, joined};
 use crate::repo::wal::base::SYSTEM;
 use crate::repo::wal::local::system_of;
 use crate::text::escape::path as shown;
