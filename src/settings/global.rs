@@ -6,7 +6,7 @@ use clap::{ArgAction, Args, ValueEnum};
 
 use crate::base::time::Timestamp;
 use crate::settings::values::{parse_only_time, parse_size};
-use crate::text::escape::shell;
+use crate::sys::quote::printed;
 use crate::text::format;
 
 /// The heading in the help for options that every command has.
@@ -122,14 +122,15 @@ pub enum ColorWhen {
 /// The options that opened the repository, for repeating in suggested commands. They are needed because the
 /// configuration may name keys that are not on this machine yet.
 pub fn opening_options(url: Option<&str>, global: &GlobalArgs) -> String {
-    let path = |path: &PathBuf| path.to_string_lossy().into_owned();
-    let repo = url.map(str::to_owned).or_else(|| global.repo.clone());
-    let identities = global.identity.iter().map(|file| ("--identity", path(file)));
-    let words = repo.into_iter().map(|url| ("--repo", url)).chain(identities);
-    let words = words.chain(global.passphrase_file.iter().map(|file| ("--passphrase-file", path(file))));
+    let options: [(&str, Vec<String>); 6] = [
+        ("repo", url.or(global.repo.as_deref()).iter().map(printed).collect()),
+        ("identity", global.identity.iter().map(printed).collect()),
+        ("passphrase-file", global.passphrase_file.iter().map(printed).collect()),
+        ("passphrase-command", global.passphrase_command.iter().map(printed).collect()),
+        ("config", global.config.iter().map(printed).collect()),
+        ("as-of", global.as_of.map(format::rfc3339).into_iter().collect()),
+    ];
     let words =
-        words.chain(global.passphrase_command.iter().map(|text| ("--passphrase-command", text.clone())));
-    let words = words.chain(global.config.iter().map(|file| ("--config", path(file))));
-    let words = words.chain(global.as_of.map(|time| ("--as-of", format::rfc3339(time))));
-    words.map(|(option, value)| format!(" {option} {}", shell(&value))).collect()
+        options.iter().flat_map(|(name, all)| all.iter().map(move |value| format!(" --{name} {value}")));
+    words.collect()
 }

@@ -24,10 +24,10 @@ use crate::portal::catalogue::Share;
 use crate::portal::server::serve;
 use crate::portal::site::{Site, SiteOptions};
 use crate::repo::open::Repository;
+use crate::settings::global::{GlobalArgs, opening_options};
 use crate::settings::values::parse_duration;
 use crate::store::directory_of;
 use crate::sys::file::absolute;
-use crate::sys::quote;
 use crate::text::{escape, format};
 
 /// Find and download files in a web browser
@@ -134,24 +134,20 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     Ok(Outcome::Done)
 }
 
-/// The options that were typed to choose and open the repository. A share tells none of these places.
+/// The options that were typed to choose and open the repository, for a shell in any directory. A share tells none
+/// of these places, and no page shows a `--passphrase-command`, which may contain the passphrase.
 fn command_options(args: &Args, context: &Context) -> Result<String, Failure> {
-    let (mut words, choice) = (String::new(), context.repository(None)?);
-    if context.global.repo.is_some() && args.only.is_none() {
-        let place = directory_of(&choice.url).map_or(choice.url.into(), |path| absolute(&path));
-        words = format!(" --repo {}", quote::printed(choice.name.map_or(place, Into::into)));
+    let (typed, choice) = (&context.global, context.repository(None)?);
+    let mut shown = GlobalArgs { as_of: typed.as_of, ..GlobalArgs::default() };
+    if args.only.is_none() {
+        let place =
+            directory_of(&choice.url).map_or(choice.url, |path| absolute(&path).display().to_string());
+        shown.repo = typed.repo.as_ref().map(|_| choice.name.unwrap_or(place));
+        shown.identity = typed.identity.iter().map(absolute).collect();
+        shown.passphrase_file = typed.passphrase_file.as_deref().map(absolute);
+        shown.config = typed.config.as_deref().map(absolute);
     }
-    let global = &context.global;
-    let files = [
-        ("identity", &global.identity[..]),
-        ("passphrase-file", global.passphrase_file.as_slice()),
-        ("config", global.config.as_slice()),
-    ];
-    for (option, paths) in files.into_iter().filter(|_| args.only.is_none()) {
-        words.extend(paths.iter().map(|path| format!(" --{option} {}", quote::printed(absolute(path)))));
-    }
-    words.extend(context.global.as_of.map(|time| format!(" --as-of {}", format::rfc3339(time))));
-    Ok(words)
+    Ok(opening_options(None, &shown))
 }
 
 fn expect_one_machine(site: &Site, Share { host, path }: &Share) -> Result<(), Failure> {
