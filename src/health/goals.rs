@@ -219,12 +219,9 @@ fn recovery(job: &JobHealth, here: &str) -> Option<Goal> {
         name: job.title(),
         host: here.to_owned(),
         is_missed: took > limit,
-        due: None,
         text: format!("the last drill took {}; the limit is {}", figure::time(took), figure::time(limit)),
         command: drill_command(&job.title()),
-        recurrence: None,
-        last_outcome: None,
-        other: None,
+        ..Goal::default()
     })
 }
 
@@ -255,12 +252,9 @@ pub fn of_repository(
         name: name.clone(),
         host: here.to_owned(),
         is_missed,
-        due: None,
         text,
         command: format!("lifeboat {command} --repo {}", shell(name)),
-        recurrence: None,
-        last_outcome: None,
-        other: None,
+        ..Goal::default()
     };
     let replicas = wanted.replicas.zip(repository.complete_replicas()).map(|(limit, complete)| {
         let stores = repository.replicas.as_ref().map_or(0, Vec::len).max(1) as u64;

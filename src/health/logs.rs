@@ -114,12 +114,10 @@ impl LogHealth {
             name: job.title(),
             host: here.to_owned(),
             is_missed: self.is_broken || lag > limit || self.archiver_fault.is_some(),
-            due: None,
             text,
             command,
-            recurrence: None,
-            last_outcome: None,
             other: job.is_remote.then(|| (job.host.clone(), job.title())),
+            ..Goal::default()
         }
     }
 

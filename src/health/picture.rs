@@ -15,7 +15,7 @@ use crate::health::seen::NO_JOB;
 use crate::notify::event::Outcome;
 
 /// One objective of one job, or of its repository.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Goal {
     /// As in events: `backup`, `check`, `drill`, `recovery`, `replica`, `lock-audit`, `refresh`.
     pub kind: String,

@@ -155,7 +155,7 @@ pub struct Day {
 }
 
 /// All runs of one kind for one job, repository or runbook.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Record {
     /// `backup`, `check`, `drill`, `prune`, `replica-sync`, `restore`, …
     pub kind: String,
@@ -182,18 +182,7 @@ pub struct Record {
 
 impl Record {
     pub fn new(kind: &str, name: &str, known_since: Timestamp) -> Self {
-        Self {
-            kind: kind.to_owned(),
-            name: name.to_owned(),
-            known_since,
-            last: None,
-            done: None,
-            ok: None,
-            whole_before: None,
-            failures: 0,
-            read: Vec::new(),
-            days: Vec::new(),
-        }
+        Self { kind: kind.to_owned(), name: name.to_owned(), known_since, ..Self::default() }
     }
 
     /// When the last successful run began. The age of its data is measured from this time.

@@ -13,7 +13,7 @@ use crate::sys::clock::SystemClock;
 use crate::sys::process;
 
 /// An action of a command, as events describe it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Activity {
     /// `backup`, `check`, `restore`, `replica-sync`, …
     pub kind: &'static str,
@@ -50,21 +50,10 @@ impl Activity {
         Self {
             kind,
             name: name.to_owned(),
-            job: None,
-            repository: None,
             began: SystemClock.now(),
             run: crate::notify::channel::ping::run_id(),
-            figures: Figures::default(),
             began_cpu_seconds: process::cpu_seconds(),
-            details: BTreeMap::new(),
-            is_drill: false,
-            matter: None,
-            recorded_as: None,
-            is_of_any_host: false,
-            title: None,
-            says: None,
-            found: String::new(),
-            severity: None,
+            ..Self::default()
         }
     }
 

@@ -270,27 +270,7 @@ mod tests {
     #[test]
     fn what_takes_long_is_timed_by_itself_whatever_its_component_is_called() {
         let timed = |id: &str, stage: Stage| {
-            let action = Action {
-                id: id.into(),
-                title: id.into(),
-                stage,
-                operation: Operation::Run { commands: Vec::new() },
-                check: None,
-                destroys: Vec::new(),
-                writes: None,
-                programs: None,
-                rows: None,
-                reaches: None,
-                recorded: Default::default(),
-                accepts_errors: false,
-                dump: None,
-                fallback: None,
-                repeatable: true,
-                volatile: false,
-                release: Vec::new(),
-                needs: Vec::new(),
-                after: Vec::new(),
-            };
+            let action = Action::new(id, id, stage, Operation::Run { commands: Vec::new() });
             let own = step(&format!("part/{id}"), &[]);
             method_of(&Step { work: Work::Action(Box::new(action)), ..own })
         };

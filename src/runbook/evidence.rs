@@ -303,12 +303,10 @@ mod tests {
             schema: SCHEMA.into(),
             run: "r-1".into(),
             runbook: "r".into(),
-            texts: Default::default(),
-            inputs: Default::default(),
-            mode: Mode::Live,
             operator: "olga".into(),
             host: "here".into(),
             tool: "test".into(),
+            ..Header::default()
         };
         let (journal, _) = runs.begin(header, TIME).unwrap();
         Fixture { _dir: dir, runs, journal, client, config, owner }

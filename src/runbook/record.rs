@@ -35,7 +35,7 @@ impl Mode {
 }
 
 /// The first record of a run.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Header {
     /// Always [`SCHEMA`].
     pub schema: String,

@@ -13,9 +13,10 @@ use crate::runbook::record::{
 };
 use crate::runbook::shortfall::Shortfall;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Progress {
     /// The step is running, or was running when the journal ended.
+    #[default]
     Running,
     Waiting,
     /// The step failed and will be retried.
@@ -37,7 +38,7 @@ impl Progress {
     }
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct StepState {
     pub kind: String,
     pub title: String,
@@ -78,7 +79,7 @@ pub struct Asked {
     pub answers: Vec<Answer>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct RunState {
     /// The run's first record.
     pub header: Header,
@@ -143,14 +144,7 @@ impl RunState {
             header,
             began: time,
             latest: time,
-            steps: BTreeMap::new(),
-            order: Vec::new(),
-            end: None,
-            halted: None,
-            rolling_back: None,
-            taken: BTreeSet::new(),
-            decisions: BTreeMap::new(),
-            abort: None,
+            ..Self::default()
         }
     }
 
@@ -342,19 +336,9 @@ impl StepState {
             kind: kind.to_owned(),
             title: title.to_owned(),
             phase: phase.to_owned(),
-            progress: Progress::Running,
-            attempts: 0,
             began: time,
             attempt_began: time,
-            ended: None,
-            asked: None,
-            output: Value::Null,
-            status: None,
-            error: None,
-            skip: None,
-            by: None,
-            people: Duration::ZERO,
-            repeated: None,
+            ..Self::default()
         }
     }
 }

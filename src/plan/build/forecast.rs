@@ -67,11 +67,9 @@ pub fn forecast(
         space,
         warnings: warnings(content, &missing, &warm_up, context.file.is_compared),
         uninstalled: missing,
-        missing: 0,
-        lost: Vec::new(),
-        in_use: Vec::new(),
         warm_up,
         warm_up_seconds,
+        ..Forecast::default()
     })
 }
 

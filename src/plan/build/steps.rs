@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::database::throwaway::Throwaway;
-use crate::plan::artefact::{Amount, Files, Step, Work};
+use crate::plan::artefact::{Files, Step, Work};
 use crate::plan::build::component::ComponentContext;
 use crate::plan::build::{graph, sql};
 use crate::plan::error::PlanError;
@@ -68,7 +68,6 @@ impl ComponentContext<'_> {
             from,
             to: component.to.clone().unwrap_or_else(|| "/".into()),
             paths,
-            include: Vec::new(),
             exclude,
             overwrite: component.overwrite.clone().unwrap_or_else(|| "if-changed".into()),
             delete: component.delete,
@@ -78,10 +77,7 @@ impl ComponentContext<'_> {
             allow_setuid: component.allow_setuid,
             read_back: component.read_back,
             sample: component.sample,
-            overwritten: Vec::new(),
-            unfilled: Vec::new(),
-            amount: Amount::default(),
-            packs: Vec::new(),
+            ..Files::default()
         };
         self.step("restore", title, Work::Files(Box::new(files)), self.after.clone())
     }

@@ -15,7 +15,7 @@ use crate::system::action::{Action, DiskIdentity};
 /// The required value of a plan file's `schema` key.
 pub const SCHEMA: &str = "lifeboat.plan-file/1";
 
-#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlanFile {
     pub schema: String,
@@ -49,36 +49,8 @@ pub struct PlanFile {
 impl PlanFile {
     /// A plan without components, in which every optional key is missing.
     pub fn new(name: impl Into<String>, kind: TargetKind, root: Option<String>) -> Self {
-        let target = TargetFile {
-            kind,
-            root,
-            image: None,
-            size: None,
-            keep: false,
-            room: None,
-            same_hardware: false,
-            host_name: None,
-            new_machine_id: false,
-            new_ssh_host_keys: false,
-        };
-        Self {
-            schema: SCHEMA.into(),
-            name: name.into(),
-            snapshot: None,
-            rto: None,
-            rpo: None,
-            parallel: None,
-            on_failure: None,
-            retries: None,
-            retry_delay: None,
-            protect: Vec::new(),
-            cleanup: Vec::new(),
-            target,
-            disk: Vec::new(),
-            interface: Vec::new(),
-            component: BTreeMap::new(),
-            is_compared: false,
-        }
+        let target = TargetFile { kind, root, ..TargetFile::default() };
+        Self { schema: SCHEMA.into(), name: name.into(), target, ..Self::default() }
     }
 }
 
@@ -92,7 +64,7 @@ pub enum OnFailure {
     Retry,
 }
 
-#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TargetFile {
     pub kind: TargetKind,
@@ -120,12 +92,13 @@ pub struct InterfaceFile {
     pub mac: String,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, serde::Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TargetKind {
     BareMetal,
     #[serde(alias = "converge")]
     RunningSystem,
+    #[default]
     Sandbox,
 }
 

@@ -302,15 +302,11 @@ pub fn plan_scope(
     runbooks: &std::collections::BTreeMap<String, Runbook>,
 ) -> Vec<PlannedStep> {
     let header = Header {
-        schema: String::new(),
         run: "RUN".into(),
         runbook: scope.runbook.name.clone(),
-        texts: Default::default(),
-        inputs: Default::default(),
-        mode: Mode::Live,
         operator: "OPERATOR".into(),
         host: "HOST".into(),
-        tool: String::new(),
+        ..Header::default()
     };
     let state = RunState::begin(header, Default::default());
     let mut planned = Vec::new();
