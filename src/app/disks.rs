@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::app::context::{Context, RepositoryChoice};
 use crate::repo::layout::CONFIG_KEY;
 use crate::store::directory_of;
-use crate::sys::file::{absolute, atomic_write, create_private_dir, read_bounded};
+use crate::sys::file::{absolute, read_json, write_json};
 
 const FILE_MAX_BYTES: u64 = 64 << 10;
 
@@ -32,7 +32,7 @@ fn file(context: &Context, dir: &Path) -> Option<PathBuf> {
 }
 
 fn recall(context: &Context, dir: &Path) -> Option<Disk> {
-    serde_json::from_slice(&read_bounded(&file(context, dir)?, FILE_MAX_BYTES).ok()?).ok()
+    read_json(&file(context, dir)?, FILE_MAX_BYTES)
 }
 
 /// Whether `dir` is on another device than its parent.
@@ -52,8 +52,7 @@ pub fn remember(context: &Context, choice: &RepositoryChoice) {
         let top = real.ancestors().find(|above| is_top(above)).map(|top| top.as_os_str().as_bytes().to_vec());
         let disk = Disk { top: top.unwrap_or_default(), owner: real.metadata().ok()?.uid() };
         let file = file(context, &dir).filter(|_| recall(context, &dir).as_ref() != Some(&disk))?;
-        create_private_dir(file.parent()?).ok()?;
-        atomic_write(&file, &serde_json::to_vec(&disk).ok()?).ok()
+        write_json(&file, &disk).ok()
     };
     for dir in choice.urls().filter_map(directory_of) {
         note(dir);

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::duration::spell;
 use crate::base::role::Role;
 use crate::sys::error::SysError;
-use crate::sys::file::{atomic_write, create_private_dir, read_bounded};
+use crate::sys::file::{read_json, write_json};
 
 const FILE: &str = "exposure";
 const FILE_MAX_BYTES: u64 = 1 << 20;
@@ -71,8 +71,7 @@ impl Exposure {
 
     /// What has been noted, for each repository.
     pub fn list(state: &Path) -> Vec<Self> {
-        let bytes = read_bounded(&state.join(FILE), FILE_MAX_BYTES).unwrap_or_default();
-        serde_json::from_slice(&bytes).unwrap_or_default()
+        read_json(&state.join(FILE), FILE_MAX_BYTES).unwrap_or_default()
     }
 
     pub fn save(self, state: &Path) -> Result<(), SysError> {
@@ -82,8 +81,6 @@ impl Exposure {
         }
         all.retain(|one| one.repository != self.repository);
         all.push(self);
-        create_private_dir(state)?;
-        // These types can always be serialised.
-        atomic_write(&state.join(FILE), &serde_json::to_vec(&all).unwrap_or_default())
+        write_json(&state.join(FILE), &all)
     }
 }

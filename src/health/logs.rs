@@ -4,7 +4,6 @@
 //! queried. The lag needs no repository, and must be known when that is away: it is read from the server's
 //! own directory.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -24,7 +23,7 @@ use crate::repo::wal::log::Log;
 use crate::repo::wal::window;
 use crate::sys::clock::SystemClock;
 use crate::sys::error::SysError;
-use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
+use crate::sys::file::{read_json_files, remove_if_present, write_json};
 use crate::text::format;
 
 /// The kind of goals and events.
@@ -46,9 +45,7 @@ pub struct Note {
 
 impl Note {
     pub fn list(state: &Path) -> Vec<Self> {
-        let entries = fs::read_dir(state.join(DIRECTORY)).into_iter().flatten().flatten();
-        let read = |path: PathBuf| serde_json::from_slice(&read_bounded(&path, FILE_MAX_BYTES).ok()?).ok();
-        let mut all: Vec<Self> = entries.map(|entry| entry.path()).filter_map(read).collect();
+        let mut all: Vec<Self> = read_json_files(&state.join(DIRECTORY), FILE_MAX_BYTES);
         all.sort_by_key(Self::key);
         all.dedup_by_key(|note| note.key());
         all
@@ -64,9 +61,7 @@ impl Note {
     }
 
     pub fn save(&self, state: &Path) -> Result<(), SysError> {
-        create_private_dir(&state.join(DIRECTORY))?;
-        // A path that came from JSON can be written as JSON.
-        atomic_write(&self.file(state), &serde_json::to_vec(self).unwrap_or_default())
+        write_json(&self.file(state), self)
     }
 
     pub fn remove(&self, state: &Path) -> Result<(), SysError> {

@@ -19,7 +19,9 @@ use crate::notify::event::Outcome;
 use crate::repo::remedy::Step;
 use crate::store::replicas::status::ReplicaState;
 use crate::sys::error::SysError;
-use crate::sys::file::{atomic_write, create_private_dir, fitting_name, read_bounded};
+use crate::sys::file::{
+    atomic_write, create_private_dir, fitting_name, read_bounded, read_json, read_json_files, write_json,
+};
 use crate::sys::lock::{Lock, acquire_waiting};
 
 const RECORD_MAX_BYTES: u64 = 1 << 20;
@@ -334,7 +336,7 @@ impl Records {
         let path = self.marker(kind, name);
         let file = fs::File::open(&path).ok()?;
         file.try_lock_shared().ok()?;
-        serde_json::from_slice(&read_bounded(&path, RECORD_MAX_BYTES).ok()?).ok()
+        read_json(&path, RECORD_MAX_BYTES)
     }
 
     /// Loads one record. A damaged record is treated as missing.
@@ -365,10 +367,7 @@ impl Records {
     }
 
     fn save(&self, record: &Record) -> Result<(), SysError> {
-        create_private_dir(&self.dir)?;
-        // These types can always be serialised.
-        let bytes = serde_json::to_vec(record).unwrap_or_default();
-        atomic_write(&self.path(&record.kind, &record.name), &bytes)
+        write_json(&self.path(&record.kind, &record.name), record)
     }
 
     /// Like [`Records::list`], but includes killed runs, and permanently clamps future times to `now`.
@@ -388,11 +387,7 @@ impl Records {
 
     /// All records, sorted by kind and name. Damaged records are skipped.
     pub fn list(&self) -> Vec<Record> {
-        let files = fs::read_dir(&self.dir).into_iter().flatten().flatten();
-        let read = |path: PathBuf| {
-            serde_json::from_slice::<Record>(&read_bounded(&path, RECORD_MAX_BYTES).ok()?).ok()
-        };
-        let mut records: Vec<Record> = files.filter_map(|file| read(file.path())).collect();
+        let mut records: Vec<Record> = read_json_files(&self.dir, RECORD_MAX_BYTES);
         let early = fs::read_dir(self.dir.with_file_name(early::DIRECTORY)).into_iter().flatten().flatten();
         let early = early.filter(|file| !self.dir.join(file.file_name()).exists());
         records.extend(early.filter_map(|file| early::read(&file.path())));

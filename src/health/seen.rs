@@ -16,7 +16,9 @@ use crate::repo::snapshot::Machine;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::host_of;
 use crate::sys::error::SysError;
-use crate::sys::file::{atomic_write, create_private_dir, fitting_name, read_bounded};
+use crate::sys::file::{
+    atomic_write, create_private_dir, fitting_name, read_bounded, read_json, read_json_files, write_json,
+};
 
 const FILE_MAX_BYTES: u64 = 256 << 20;
 /// Stands for the job of a host that has none: it backs up paths by hand, or has not begun.
@@ -159,22 +161,16 @@ impl Seen {
     /// The last answer of one repository.
     pub fn load(state: &Path, repository: &str) -> Option<Self> {
         let file = state.join("seen").join(fitting_name(&percent(repository), "json"));
-        serde_json::from_slice(&read_bounded(&file, FILE_MAX_BYTES).ok()?).ok()
+        read_json(&file, FILE_MAX_BYTES)
     }
 
     pub fn save(&self, state: &Path) -> Result<(), SysError> {
-        let dir = state.join("seen");
-        create_private_dir(&dir)?;
-        // These types can always be serialised.
-        let bytes = serde_json::to_vec(self).unwrap_or_default();
-        atomic_write(&dir.join(fitting_name(&percent(&self.repository), "json")), &bytes)
+        write_json(&state.join("seen").join(fitting_name(&percent(&self.repository), "json")), self)
     }
 
     /// All cached results. Damaged files are skipped.
     pub fn list(state: &Path) -> Vec<Self> {
-        let files = fs::read_dir(state.join("seen")).into_iter().flatten().flatten();
-        let read = files.filter_map(|file| read_bounded(&file.path(), FILE_MAX_BYTES).ok());
-        let mut seen: Vec<Self> = read.filter_map(|bytes| serde_json::from_slice(&bytes).ok()).collect();
+        let mut seen: Vec<Self> = read_json_files(&state.join("seen"), FILE_MAX_BYTES);
         seen.sort_by(|left, right| left.repository.cmp(&right.repository));
         seen
     }

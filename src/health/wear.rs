@@ -1,6 +1,5 @@
 //! What this machine knows of the objects that have needed mending, for `status` and the monitors.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -9,7 +8,7 @@ use crate::health::kind::Kind;
 use crate::health::picture::Problem;
 use crate::repo::read::wear::{COUNTED_DAYS, Wear};
 use crate::sys::error::SysResult;
-use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
+use crate::sys::file::{read_json, read_json_files, remove_if_present, write_json};
 use crate::text::escape::shell;
 use crate::text::format;
 
@@ -27,26 +26,21 @@ pub struct WearNote {
 
 impl WearNote {
     pub fn load(state: &Path, repository: String, place: String) -> Self {
-        let wear = read(&path(state, &place)).map(|note| note.wear).unwrap_or_default();
+        let wear =
+            read_json(&path(state, &place), FILE_MAX_BYTES).map(|note: Self| note.wear).unwrap_or_default();
         Self { repository, place, wear }
     }
 
     /// All notes. Damaged files are skipped.
     pub fn list(state: &Path) -> Vec<Self> {
-        fs::read_dir(state.join(FOLDER))
-            .into_iter()
-            .flatten()
-            .flatten()
-            .filter_map(|file| read(&file.path()))
-            .collect()
+        read_json_files(&state.join(FOLDER), FILE_MAX_BYTES)
     }
 
     pub fn save(&self, state: &Path) -> SysResult<()> {
         if self.wear.is_empty() {
             return remove_if_present(&path(state, &self.place)).map(drop);
         }
-        create_private_dir(&state.join(FOLDER))?;
-        atomic_write(&path(state, &self.place), &serde_json::to_vec(self).unwrap_or_default())
+        write_json(&path(state, &self.place), self)
     }
 
     pub fn problem(&self) -> Option<Problem> {
@@ -68,8 +62,4 @@ impl WearNote {
 
 fn path(state: &Path, place: &str) -> PathBuf {
     state.join(FOLDER).join(format!("{}.json", &blake3::hash(place.as_bytes()).to_hex()[..16]))
-}
-
-fn read(path: &Path) -> Option<WearNote> {
-    serde_json::from_slice(&read_bounded(path, FILE_MAX_BYTES).ok()?).ok()
 }

@@ -19,7 +19,7 @@ use crate::repo::keys::slots::list_slots;
 use crate::repo::keys::slots::name::SlotName;
 use crate::settings;
 use crate::store::client::Client;
-use crate::sys::file::{atomic_write, read_bounded};
+use crate::sys::file::{atomic_write, read_json};
 use crate::text::escape;
 
 /// The note of the last kit, which earlier releases read too, and the list of those before it.
@@ -51,7 +51,7 @@ pub struct Note {
 }
 
 fn load<T: serde::de::DeserializeOwned>(name: &str, context: &Context) -> Option<T> {
-    serde_json::from_slice(&read_bounded(&context.state_dir().ok()?.join(name), FILE_MAX_BYTES).ok()?).ok()
+    read_json(&context.state_dir().ok()?.join(name), FILE_MAX_BYTES)
 }
 
 /// Writes `notes`, which are sorted oldest first.

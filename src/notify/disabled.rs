@@ -14,7 +14,9 @@ use crate::notify::channel::{Secrets, percent};
 use crate::notify::error::NotifyError;
 use crate::notify::model::{Channel, ChannelKind};
 use crate::sys::error::SysError;
-use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present, sync_dir};
+use crate::sys::file::{
+    atomic_write, create_private_dir, read_bounded, read_json, remove_if_present, sync_dir, write_json,
+};
 
 const FILE_MAX_BYTES: u64 = 64 << 10;
 /// Domain separation for the fingerprint hash.
@@ -48,17 +50,13 @@ impl DisabledChannels {
 
     /// Disables a channel. The record is durable when this returns.
     pub fn put(&self, disabled: &Disabled) -> Result<(), NotifyError> {
-        create_private_dir(&self.dir)?;
-        // These types can always be serialised.
-        let bytes = serde_json::to_vec(disabled).unwrap_or_default();
-        Ok(atomic_write(&self.path(&disabled.channel), &bytes)?)
+        Ok(write_json(&self.path(&disabled.channel), disabled)?)
     }
 
     /// Returns the record if the channel, as now configured, is disabled. If in doubt, returns `None`: a
     /// wasted attempt is better than a lost message.
     pub fn get(&self, name: &str, channel: &Channel, secrets: &dyn Secrets) -> Option<Disabled> {
-        let bytes = read_bounded(&self.path(name), FILE_MAX_BYTES).ok()?;
-        let found: Disabled = serde_json::from_slice(&bytes).ok()?;
+        let found: Disabled = read_json(&self.path(name), FILE_MAX_BYTES)?;
         (found.channel == name && found.fingerprint == fingerprint(channel, secrets)?).then_some(found)
     }
 
@@ -84,8 +82,7 @@ impl DisabledChannels {
         let mut names = Vec::new();
         for item in listed {
             let path = item.map_err(failed)?.path();
-            let bytes = read_bounded(&path, FILE_MAX_BYTES).unwrap_or_default();
-            names.extend(serde_json::from_slice::<Disabled>(&bytes).ok().map(|one| one.channel));
+            names.extend(read_json::<Disabled>(&path, FILE_MAX_BYTES).map(|one| one.channel));
         }
         names.sort();
         Ok(names)

@@ -26,7 +26,7 @@ use crate::settings::model::{Job, JobSettings};
 use crate::store::place::Scheme;
 use crate::store::replicas::status::ReplicaState;
 use crate::store::ssh::ServerFacts;
-use crate::sys::file::{absolute, atomic_write, create_private_dir, read_bounded};
+use crate::sys::file::{absolute, atomic_write, create_private_dir, read_bounded, read_json, write_json};
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
 
@@ -153,8 +153,7 @@ fn state(
         settings::locate(context.global.config.as_deref(), &context.environment).map(absolute);
     let name = blake3::hash(format!("{configuration:?} {host:?} {scope:?}").as_bytes()).to_hex();
     let file = repository.history_dir().join(format!("stated-{}", &name[..16]));
-    let bytes = read_bounded(&file, FILE_MAX_BYTES).unwrap_or_default();
-    let before: Stated = serde_json::from_slice(&bytes).unwrap_or_default();
+    let before: Stated = read_json(&file, FILE_MAX_BYTES).unwrap_or_default();
     let records = Records::open(&context.state_dir()?).as_of(now);
     let mut duties: Vec<Duty> = jobs.iter().map(|job| duty(*job, &records, keyring.role())).collect();
     for duty in &mut duties {
@@ -173,10 +172,8 @@ fn state(
     }
     let key = notes::write(client, keyring, (host, &listed), &Body::Statement { jobs: duties.clone() }, now)?;
     catch_up::finish(client, context.interrupt_flag());
-    // These types can always be serialised.
-    let bytes = serde_json::to_vec(&Stated { key: key.to_string(), jobs: duties }).unwrap_or_default();
     // If this fails, the next run only says the same again.
-    let _ = create_private_dir(&repository.history_dir()).and_then(|()| atomic_write(&file, &bytes));
+    let _ = write_json(&file, &Stated { key: key.to_string(), jobs: duties });
     Ok(())
 }
 

@@ -13,7 +13,7 @@ use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::plan::artefact::Step;
 use crate::rescue::error::RescueError;
-use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
+use crate::sys::file::{atomic_write, create_private_dir, read_json, read_json_files, remove_if_present};
 
 /// Maximum size of a rescue's state file.
 const RESCUE_MAX_BYTES: u64 = 1 << 20;
@@ -108,23 +108,20 @@ fn directory(state_dir: &Path) -> PathBuf {
 
 /// The dumps that rescues have loaded completely on this machine.
 pub fn loaded(state_dir: &Path) -> BTreeSet<Loading> {
-    let read = read_bounded(&state_dir.join(LOADED), RESCUE_MAX_BYTES);
     // Losing the file is safe: an existing database is then treated as foreign and still left alone.
-    read.ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
+    read_json(&state_dir.join(LOADED), RESCUE_MAX_BYTES).unwrap_or_default()
 }
 
 /// The dumps of which rescues on this machine have loaded only a part. Losing the file is safe, too.
 pub fn partly_loaded(state_dir: &Path) -> Restored {
-    let read = read_bounded(&state_dir.join(PARTLY_LOADED), RESCUE_MAX_BYTES).ok();
-    let pairs = read.and_then(|text| serde_json::from_slice::<Vec<(Loading, BTreeSet<String>)>>(&text).ok());
+    let pairs =
+        read_json::<Vec<(Loading, BTreeSet<String>)>>(&state_dir.join(PARTLY_LOADED), RESCUE_MAX_BYTES);
     pairs.into_iter().flatten().collect()
 }
 
 /// All unfinished rescues, oldest first. Unreadable files are skipped.
 pub fn unfinished(state_dir: &Path) -> Vec<Rescue> {
-    let entries = std::fs::read_dir(directory(state_dir)).into_iter().flatten().flatten();
-    let read = |path: PathBuf| serde_json::from_slice(&read_bounded(&path, RESCUE_MAX_BYTES).ok()?).ok();
-    let mut all: Vec<Rescue> = entries.filter_map(|entry| read(entry.path())).collect();
+    let mut all: Vec<Rescue> = read_json_files(&directory(state_dir), RESCUE_MAX_BYTES);
     all.sort_by(|one, other| one.id.cmp(&other.id));
     all
 }

@@ -15,7 +15,7 @@ use crate::runbook::model::EvidenceForm;
 use crate::runbook::record::{Answer, Ask, AskKind, OperatorAction, StepEnd};
 use crate::runbook::state::{Progress, RunState};
 use crate::sys::error::SysError;
-use crate::sys::file::{atomic_write, create_private_dir, read_bounded};
+use crate::sys::file::{read_json, write_json};
 
 const ANSWER_MAX_BYTES: u64 = 256 << 10;
 pub const NOTE_MAX_CHARS: usize = 16_384;
@@ -50,20 +50,14 @@ pub fn leave(inbox: &Path, answer: &Answer) -> Result<(), SysError> {
         let why = "an answer's id has letters, digits, - and _ only";
         return Err(SysError::at("leave an answer in", inbox, Error::new(ErrorKind::InvalidInput, why)));
     }
-    create_private_dir(inbox)?;
-    // These types can always be serialised.
-    let bytes = serde_json::to_vec(answer).unwrap_or_default();
-    atomic_write(&inbox.join(format!("{}.json", answer.id)), &bytes)
+    write_json(&inbox.join(format!("{}.json", answer.id)), answer)
 }
 
 /// All answers that have arrived, oldest first. Files that are not answers are left where they are.
 pub fn read_inbox(inbox: &Path) -> Vec<(PathBuf, Answer)> {
     let files = std::fs::read_dir(inbox).into_iter().flatten().flatten().map(|entry| entry.path());
     let is_whole = |path: &PathBuf| path.extension().is_some_and(|extension| extension == "json");
-    let read = |path: PathBuf| {
-        let answer = serde_json::from_slice(&read_bounded(&path, ANSWER_MAX_BYTES).ok()?).ok()?;
-        Some((path, answer))
-    };
+    let read = |path: PathBuf| read_json(&path, ANSWER_MAX_BYTES).map(|answer| (path, answer));
     let mut answers: Vec<(PathBuf, Answer)> = files.filter(is_whole).filter_map(read).collect();
     answers.sort_by(|(_, left), (_, right)| (left.time, &left.id).cmp(&(right.time, &right.id)));
     answers

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use memmap2::{Mmap, UncheckedAdvice};
+use serde::{Serialize, de::DeserializeOwned};
 
 use crate::base::saved;
 use crate::sys::error::{SysError, SysResult, show_path};
@@ -185,6 +186,23 @@ pub fn read_bounded(path: &Path, max_bytes: u64) -> SysResult<Vec<u8>> {
         Ok(bytes)
     };
     read().map_err(|error| SysError::at("read", path, error))
+}
+
+/// The value in the JSON file `path`; `None` if the file is missing, damaged or too long.
+pub fn read_json<T: DeserializeOwned>(path: &Path, max_bytes: u64) -> Option<T> {
+    serde_json::from_slice(&read_bounded(path, max_bytes).ok()?).ok()
+}
+
+/// The values in those files of `dir` that [`read_json`] can read, in any order.
+pub fn read_json_files<T: DeserializeOwned>(dir: &Path, max_bytes: u64) -> Vec<T> {
+    let files = fs::read_dir(dir).into_iter().flatten().flatten();
+    files.filter_map(|file| read_json(&file.path(), max_bytes)).collect()
+}
+
+/// Replaces `path` with `value` as JSON, and first creates its private directory.
+pub fn write_json(path: &Path, value: &impl Serialize) -> SysResult<()> {
+    create_private_dir(parent_of(path))?;
+    atomic_write_with(path, |file| file.write_all(&serde_json::to_vec(value)?))
 }
 
 /// The text of a file that a person may have saved; see `base::saved`.

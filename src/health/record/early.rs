@@ -9,7 +9,7 @@ use super::{Attempt, Figures, RECORD_MAX_BYTES, Record};
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
 use crate::notify::event::Outcome;
-use crate::sys::file::read_bounded;
+use crate::sys::file::read_json;
 use crate::sys::process;
 
 /// Their directory, in the state directory.
@@ -33,7 +33,7 @@ struct Early {
 }
 
 pub fn read(path: &Path) -> Option<Record> {
-    let early: Early = serde_json::from_slice(&read_bounded(path, RECORD_MAX_BYTES).ok()?).ok()?;
+    let early: Early = read_json(path, RECORD_MAX_BYTES)?;
     let last = early.began.zip(early.ended).zip(early.outcome);
     let last = last.map(|((began, ended), outcome)| attempt(began, ended, outcome, early.message));
     let done = early.done.map(|began| match &last {

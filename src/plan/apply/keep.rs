@@ -17,7 +17,7 @@ use crate::plan::apply::record::directory;
 use crate::plan::apply::record::{RunRecord, listed, read_one, runs};
 use crate::plan::error::PlanError;
 use crate::sys::error::SysError;
-use crate::sys::file::read_bounded;
+use crate::sys::file::read_json;
 
 /// Runs kept per plan name. This is enough for predictions, which use the newest runs.
 const RUNS_KEPT: usize = 50;
@@ -100,7 +100,7 @@ pub fn prune_plans(state_dir: &Path, name: &str) -> Result<Vec<String>, PlanErro
 }
 
 fn called(path: &Path) -> Option<String> {
-    let called: PlanName = serde_json::from_slice(&read_bounded(path, PLAN_MAX_BYTES).ok()?).ok()?;
+    let called: PlanName = read_json(path, PLAN_MAX_BYTES)?;
     Some(called.content.name)
 }
 

@@ -12,7 +12,7 @@ use crate::plan::forecast::{Estimate, Verdict};
 use crate::plan::predict::Observation;
 use crate::plan::sandbox::Removal;
 use crate::sys::error::SysError;
-use crate::sys::file::{atomic_write, read_bounded};
+use crate::sys::file::{atomic_write, read_json};
 use crate::system::action::task::Cause;
 
 pub const SCHEMA: &str = "lifeboat.plan-run/1";
@@ -172,7 +172,7 @@ pub fn read_all(state_dir: &Path) -> Result<Vec<RunRecord>, PlanError> {
 
 /// Reads the record at `path`; `None` if it is unreadable or invalid.
 pub fn read_one(path: &Path) -> Option<RunRecord> {
-    let record: RunRecord = serde_json::from_slice(&read_bounded(path, RECORD_MAX_BYTES).ok()?).ok()?;
+    let record: RunRecord = read_json(path, RECORD_MAX_BYTES)?;
     (record.schema == SCHEMA).then_some(record)
 }
 
