@@ -17,6 +17,7 @@ pub mod cluster;
 pub mod command;
 pub mod driver;
 pub mod engines;
+pub mod error;
 pub mod load;
 pub mod manifest;
 pub mod mysql;

@@ -14,8 +14,9 @@ use crate::base::secret::SecretText;
 use crate::browse::path::SnapPath;
 use crate::browse::pipe::with_contents;
 use crate::browse::reading::Reading;
-use crate::database::cluster::recover::{Recovered, RecoveryError, Supply, recover};
+use crate::database::cluster::recover::{Recovered, Supply, recover};
 use crate::database::engines;
+use crate::database::error::LoadError;
 use crate::database::load::replaces_unasked;
 use crate::plan::error::StepError;
 use crate::plan::safeguards::Safeguards;
@@ -37,28 +38,6 @@ use crate::text::escape::shell;
 
 /// The size of a pipe, so that one read empties it.
 const READ_BYTES: usize = 64 << 10;
-
-/// Why an action was refused or has failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LoadError {
-    pub kind: ErrorKind,
-    pub why: String,
-    pub cause: Option<Cause>,
-}
-
-impl LoadError {
-    fn usage(why: String) -> Self {
-        Self { kind: ErrorKind::Usage, why, cause: None }
-    }
-
-    fn failed(why: String) -> Self {
-        Self { kind: ErrorKind::Failed, why, cause: None }
-    }
-
-    fn because(self, cause: Option<Cause>) -> Self {
-        Self { cause, ..self }
-    }
-}
 
 impl From<LoadError> for StepError {
     fn from(error: LoadError) -> Self {
@@ -140,7 +119,7 @@ impl<'a> Loader<'a> {
         let commands = match &action.operation {
             Operation::Run { commands } => commands,
             Operation::Recover(recovery) => return self.recover(recovery, surroundings),
-            _ => return Err(LoadError::failed("a step that loads a database must be a command".into())),
+            _ => return Err(LoadError::failed("a step that loads a database must be a command")),
         };
         let (mut accepted, mut comparison) = (Vec::new(), None::<Comparison>);
         let mut settle = |result: Result<(), LoadError>| match result {
@@ -168,7 +147,7 @@ impl<'a> Loader<'a> {
                 let text = format!("the values in {table} are not compared: the dump has them as statements");
                 self.reading.monitor.event(Event::Warning(&text));
             }
-            settle(comparison.finish().map_err(|(cause, why)| LoadError::failed(why).because(Some(cause))))?;
+            settle(comparison.finish().map_err(|(cause, why)| LoadError::failed(why).because(cause)))?;
         }
         Ok(if accepted.is_empty() { Loaded::Now } else { Loaded::Flawed(accepted.join("\n")) })
     }
@@ -180,22 +159,11 @@ impl<'a> Loader<'a> {
         let dump =
             dump.ok_or_else(|| LoadError::usage(format!("the snapshot has no dump {:?}", recovery.dump)))?;
         let trust = safeguards.trust(reading.repository, snapshot);
-        let prepare = |command: &CommandLine| {
-            surroundings.prepare(command).map_err(|LoadError { kind, why, cause }| RecoveryError {
-                kind,
-                why,
-                cause,
-            })
-        };
+        let prepare = |command: &CommandLine| surroundings.prepare(command);
         let guards = Guards { protected: &safeguards.protected, trust, typed_excludes: &[] };
         let trusts_removed_keys = safeguards.trusts_removed_keys;
-        match recover(
-            recovery,
-            &Supply { reading, snapshot, dump, guards, trusts_removed_keys, prepare: &prepare },
-        ) {
-            Ok(recovered) => Ok(Loaded::Recovered(Box::new(recovered))),
-            Err(RecoveryError { kind, why, cause }) => Err(LoadError { kind, why, cause }),
-        }
+        let supply = Supply { reading, snapshot, dump, guards, trusts_removed_keys, prepare: &prepare };
+        Ok(Loaded::Recovered(Box::new(recover(recovery, &supply)?)))
     }
 
     /// The checksums of the data that `command` prints.
@@ -257,8 +225,7 @@ impl<'a> Loader<'a> {
                 let feed = |log| {
                     with_stream(&log, stretch, self.reading.interrupt, |stream| run(Input::Stream(stream)))
                 };
-                let fed = authors::Reader::open(repository, Some(self.snapshot), trusts).and_then(feed);
-                fed.map_err(|error| LoadError { kind: error.kind(), why: chain(&error), cause: None })?
+                authors::Reader::open(repository, Some(self.snapshot), trusts).and_then(feed)?
             }
             Stdin::Entry(path) => {
                 let path =
@@ -272,11 +239,7 @@ impl<'a> Loader<'a> {
             }
         }?;
         if finished.cut == Some(Cut::Interrupted) {
-            return Err(LoadError {
-                kind: ErrorKind::Interrupted,
-                why: command.failure(&finished),
-                cause: None,
-            });
+            return Err(LoadError::new(ErrorKind::Interrupted, command.failure(&finished)));
         }
         Ok(finished)
     }
@@ -303,7 +266,7 @@ impl Surroundings for Inherited {
         }
         let command = outside.as_ref().unwrap_or(command);
         let mut words = command.argv.iter();
-        let program = words.next().ok_or_else(|| LoadError::usage("a command without a program".into()))?;
+        let program = words.next().ok_or_else(|| LoadError::usage("a command without a program"))?;
         let mut invocation = Invocation::new(program, words).without_secrets();
         for (name, value) in &command.env {
             invocation = invocation.variable(name, value);
@@ -315,7 +278,7 @@ impl Surroundings for Inherited {
         if let Some(name) = &command.user {
             let account = account(name).ok_or_else(|| {
                 LoadError::usage(format!("there is no account {name:?} on this machine"))
-                    .because(Some(Cause::NotInstalled))
+                    .because(Cause::NotInstalled)
             })?;
             invocation.user = Some((account.uid, account.gid));
             invocation.environment.directory = Some("/".into());

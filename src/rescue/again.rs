@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::base::error_kind::chain;
+use crate::database::error::LoadError;
 use crate::database::load::{Presence, actions, presence};
 use crate::database::restore::Target;
 use crate::plan::apply::record::RunRecord;
@@ -13,7 +14,7 @@ use crate::plan::artefact::Plan;
 use crate::plan::build::databases::read_manifest;
 use crate::plan::error::PlanError;
 use crate::plan::files::reading;
-use crate::plan::load::{Inherited, LoadError, Loaded, Loader};
+use crate::plan::load::{Inherited, Loaded, Loader};
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::{Snapshot, listing};
 use crate::rescue::context::Context;

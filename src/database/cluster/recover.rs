@@ -4,7 +4,6 @@
 //! Only a delta works in the old cluster's own files. Until it is finished, no server starts on a cluster: its
 //! `postgresql.auto.conf` asks for a library that does not exist.
 
-mod error;
 mod fetch;
 mod journal;
 mod place;
@@ -32,7 +31,7 @@ use crate::sys::command::Invocation;
 use crate::system::action::CommandLine;
 use crate::system::action::recovery::Recovery;
 
-pub use crate::database::cluster::recover::error::RecoveryError;
+use crate::database::error::LoadError;
 
 /// Where a recovery takes its files from, and how it runs programs.
 pub struct Supply<'a> {
@@ -41,7 +40,7 @@ pub struct Supply<'a> {
     pub dump: &'a Attachment,
     pub guards: Guards<'a>,
     pub trusts_removed_keys: bool,
-    pub prepare: &'a dyn Fn(&CommandLine) -> Result<Invocation, RecoveryError>,
+    pub prepare: &'a dyn Fn(&CommandLine) -> Result<Invocation, LoadError>,
 }
 
 /// A cluster that is in its places.
@@ -72,7 +71,7 @@ impl Recovered {
     }
 }
 
-pub fn recover(recovery: &Recovery, supply: &Supply<'_>) -> Result<Recovered, RecoveryError> {
+pub fn recover(recovery: &Recovery, supply: &Supply<'_>) -> Result<Recovered, LoadError> {
     let layout = fetch::layout(supply)?;
     let mut server = Server::choose(recovery, &layout, supply)?;
     if recovery.replay.is_some() {

@@ -12,11 +12,11 @@ use crate::browse::cat::cat;
 use crate::browse::path::SnapPath;
 use crate::browse::pipe::with_contents;
 use crate::database::cluster::recover::Supply;
-use crate::database::cluster::recover::error::{RecoveryError, cannot};
 use crate::database::cluster::recover::place::{exists, is_mount_point, names, relink, remove};
 use crate::database::cluster::recover::server::Server;
 use crate::database::cluster::recover::site::{Home, LOG, Site, UNFINISHED};
 use crate::database::cluster::{CONFIGURATION, TAR, archiver, configuration};
+use crate::database::error::{LoadError, cannot};
 use crate::database::manifest::layout::{DATA, Layout, TABLESPACES, UNSAVED};
 use crate::database::manifest::{self, Manifest};
 use crate::repo::wal::base;
@@ -47,7 +47,7 @@ pub struct Fetched {
 }
 
 /// The file `path` of the base backup.
-fn read(supply: &Supply<'_>, path: &str) -> Result<Vec<u8>, RecoveryError> {
+fn read(supply: &Supply<'_>, path: &str) -> Result<Vec<u8>, LoadError> {
     let (path, mut bytes) = (SnapPath::parse(format!("{}/{path}", supply.dump.path).as_bytes())?, Vec::new());
     cat(&supply.reading, supply.snapshot, &path, &mut bytes)?;
     Ok(bytes)
@@ -57,25 +57,23 @@ fn tar<'a>(supply: &Supply<'a>) -> Option<&'a str> {
     supply.dump.files.iter().find(|file| file.role == TAR).map(|file| file.path.as_str())
 }
 
-pub fn layout(supply: &Supply<'_>) -> Result<Layout, RecoveryError> {
+pub fn layout(supply: &Supply<'_>) -> Result<Layout, LoadError> {
     let described =
         read(supply, manifest::FILE).map(|text| serde_json::from_slice::<Manifest>(&text).ok()?.cluster);
     match described {
         Ok(Some(layout)) => Ok(layout),
         // A tar has one place, and can do without.
-        Ok(None) | Err(RecoveryError { kind: ErrorKind::Damage, .. }) if tar(supply).is_some() => {
+        Ok(None) | Err(LoadError { kind: ErrorKind::Damage, .. }) if tar(supply).is_some() => {
             let data = supply.dump.details.get(base::DIRECTORY).map(PathBuf::from).unwrap_or_default();
             Ok(Layout { data, ..Layout::default() })
         }
-        Ok(None) => {
-            Err(RecoveryError::new(ErrorKind::Damage, "the base backup does not describe its places"))
-        }
+        Ok(None) => Err(LoadError::new(ErrorKind::Damage, "the base backup does not describe its places")),
         Err(error) => Err(error),
     }
 }
 
 /// Replaces the private file `path`, as `owner`.
-pub fn write(owner: Owner, path: &Path, contents: &[u8]) -> Result<(), RecoveryError> {
+pub fn write(owner: Owner, path: &Path, contents: &[u8]) -> Result<(), LoadError> {
     let draft = path.with_file_name(format!("{UNSAVED}.lifeboat-file"));
     let write = || {
         remove(&draft)?;
@@ -85,7 +83,7 @@ pub fn write(owner: Owner, path: &Path, contents: &[u8]) -> Result<(), RecoveryE
     owner.act(write).map_err(cannot("write", path))
 }
 
-fn forbid_start(site: &Site<'_>) -> Result<(), RecoveryError> {
+fn forbid_start(site: &Site<'_>) -> Result<(), LoadError> {
     write(
         site.owner,
         &site.data.stage.join(AUTO),
@@ -97,17 +95,17 @@ pub fn files(
     site: &mut Site<'_>,
     server: &mut Server<'_>,
     supply: &Supply<'_>,
-) -> Result<Fetched, RecoveryError> {
+) -> Result<Fetched, LoadError> {
     let saved = supply.dump.files.iter().filter(|file| file.role == CONFIGURATION);
     let saved = saved.map(|file| Ok((PathBuf::from(&file.subject), read(supply, &file.path)?)));
-    let configuration = saved.collect::<Result<_, RecoveryError>>()?;
+    let configuration = saved.collect::<Result<_, LoadError>>()?;
     let (auto, kept) = match tar(supply) {
         Some(tar) => (unpack(site, server, supply, tar)?, None),
         None => restore_all(site, supply)?,
     };
     let path = site.data.stage.join("global/pg_control");
     let control = Control::of(&fs::read(&path).map_err(cannot("read", &path))?).ok_or_else(|| {
-        RecoveryError::new(
+        LoadError::new(
             ErrorKind::Damage,
             "the control file of the base backup is damaged, or of an unknown version",
         )
@@ -139,7 +137,7 @@ fn take_over(old: &Path, new: &Path) -> io::Result<()> {
 }
 
 /// Makes `link` lead to `to`: by a relative path, which also serves where the way from the root is closed.
-fn link(site: &Site<'_>, link: &Path, to: &Path) -> Result<(), RecoveryError> {
+fn link(site: &Site<'_>, link: &Path, to: &Path) -> Result<(), LoadError> {
     let above = link.parent().unwrap_or(link);
     let common = above.components().zip(to.components()).take_while(|(one, other)| one == other).count();
     let up = above.components().skip(common).map(|_| std::path::Component::ParentDir);
@@ -148,7 +146,7 @@ fn link(site: &Site<'_>, link: &Path, to: &Path) -> Result<(), RecoveryError> {
 }
 
 /// Gives the stage the tablespace `oid`.
-pub fn link_tablespace(site: &Site<'_>, oid: u32, home: &Home) -> Result<(), RecoveryError> {
+pub fn link_tablespace(site: &Site<'_>, oid: u32, home: &Home) -> Result<(), LoadError> {
     let stage = site.stage_of(home);
     let own = stage.join(&site.layout.version_directory);
     site.owner.act(|| make_all(&own)).map_err(cannot("create", &own))?;
@@ -165,7 +163,7 @@ fn unpack(
     server: &mut Server<'_>,
     supply: &Supply<'_>,
     tar: &str,
-) -> Result<Vec<u8>, RecoveryError> {
+) -> Result<Vec<u8>, LoadError> {
     let (stage, path) =
         (&site.data.stage, SnapPath::parse(format!("{}/{tar}", supply.dump.path).as_bytes())?);
     with_contents(&supply.reading, supply.snapshot, &path, |contents| {
@@ -175,7 +173,7 @@ fn unpack(
     if server.major >= MANIFEST_SINCE {
         server.verify(stage)?;
     } else if !exists(&stage.join("backup_label")) || names(&stage.join(LOG)).len() < 2 {
-        return Err(RecoveryError::failed("the base backup lacks its label or its WAL"));
+        return Err(LoadError::failed("the base backup lacks its label or its WAL"));
     }
     let auto = fs::read(stage.join(AUTO)).ok().filter(|_| !stage.join(AUTO).is_symlink()).unwrap_or_default();
     forbid_start(site)?;
@@ -193,9 +191,9 @@ fn unpack(
 }
 
 /// Returns the backup's `postgresql.auto.conf`, and where a delta has kept the old log.
-fn restore_all(site: &Site<'_>, supply: &Supply<'_>) -> Result<(Vec<u8>, Option<PathBuf>), RecoveryError> {
+fn restore_all(site: &Site<'_>, supply: &Supply<'_>) -> Result<(Vec<u8>, Option<PathBuf>), LoadError> {
     let auto = match read(supply, &format!("{DATA}/{AUTO}")) {
-        Err(RecoveryError { kind: ErrorKind::Usage, .. }) => Vec::new(),
+        Err(LoadError { kind: ErrorKind::Usage, .. }) => Vec::new(),
         read => read?,
     };
     forbid_start(site)?;
@@ -226,7 +224,7 @@ fn restore_all(site: &Site<'_>, supply: &Supply<'_>) -> Result<(Vec<u8>, Option<
 }
 
 /// Before a delta: keeps the segments that were never archived, and removes what the new cluster has no place for.
-fn clear_old(site: &Site<'_>) -> Result<Option<PathBuf>, RecoveryError> {
+fn clear_old(site: &Site<'_>) -> Result<Option<PathBuf>, LoadError> {
     let place = site.log.as_ref().map_or(&site.data, |(place, _)| place);
     let log = site.log_stage();
     let is_done = |name: &str| exists(&log.join(format!("archive_status/{name}.done")));
@@ -281,7 +279,7 @@ fn restore(
     from: &str,
     to: &Path,
     mut spared: Vec<String>,
-) -> Result<(), RecoveryError> {
+) -> Result<(), LoadError> {
     // A restore deletes nothing beyond a mount point, and a table's later visibility map gives wrong answers.
     for inner in mounted(to) {
         restore(site, supply, &format!("{from}/{inner}"), &to.join(&inner), vec!["/lost+found".into()])?;
@@ -311,7 +309,7 @@ fn restore(
     match first.zip(summary.kind()) {
         Some((first, kind)) => {
             let kind = if kind == ErrorKind::Damage { kind } else { ErrorKind::Failed };
-            Err(RecoveryError::new(kind, format!("cannot restore {}: {}", first.place(to), first.why)))
+            Err(LoadError::new(kind, format!("cannot restore {}: {}", first.place(to), first.why)))
         }
         None => Ok(()),
     }

@@ -6,8 +6,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::database::cluster::recover::error::{RecoveryError, cannot};
 use crate::database::cluster::recover::place::{ASIDE, Place, exists, remove};
+use crate::database::error::{LoadError, cannot};
 use crate::sys::exact_path::ExactPath;
 use crate::sys::owner::Owner;
 
@@ -26,7 +26,7 @@ pub fn is_under_way(data: &Place) -> bool {
 }
 
 /// Takes back the moves of an attempt that has not finished them.
-pub fn undo(data: &Place, owner: Owner) -> Result<(), RecoveryError> {
+pub fn undo(data: &Place, owner: Owner) -> Result<(), LoadError> {
     for path in data.stages().iter().filter(|_| is_under_way(data)).map(|stage| journal(stage)) {
         let moves: Vec<Move> =
             fs::read(&path).ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default();

@@ -10,7 +10,7 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, lchown, symlink};
 use std::path::{Path, PathBuf};
 
-use crate::database::cluster::recover::error::{RecoveryError, cannot};
+use crate::database::error::{LoadError, cannot};
 use crate::database::manifest::layout::UNSAVED;
 use crate::sys::owner::Owner;
 use crate::sys::process;
@@ -116,7 +116,7 @@ impl Place {
     }
 
     /// Makes the directory, and gives it to `owner` unless another cluster has something there.
-    pub fn make(&self, owner: Owner) -> Result<(), RecoveryError> {
+    pub fn make(&self, owner: Owner) -> Result<(), LoadError> {
         let make = || match self.dir.metadata() {
             Err(_) => make_way(&self.dir).and_then(|()| make_private(&self.dir, owner)),
             Ok(stat) if stat.uid() == owner.uid || !process::is_root() => Ok(()),
@@ -129,7 +129,7 @@ impl Place {
     }
 
     /// Makes an empty stage.
-    pub fn make_stage(&mut self, owner: Owner) -> Result<(), RecoveryError> {
+    pub fn make_stage(&mut self, owner: Owner) -> Result<(), LoadError> {
         let [beside, inside] = self.stages();
         let fits_beside = !self.contents().is_empty() && !is_mount_point(&self.dir);
         if fits_beside && make_private(&beside, owner).is_ok() {
@@ -146,7 +146,7 @@ impl Place {
     }
 
     /// Makes the directory in which the old contents are kept.
-    pub fn make_aside(&self, owner: Owner) -> Result<PathBuf, RecoveryError> {
+    pub fn make_aside(&self, owner: Owner) -> Result<PathBuf, LoadError> {
         let first = |place: fn(&Self, &str) -> PathBuf| {
             let mut numbered = (1..).map(|number: u64| place(self, &format!("{ASIDE}{number}")));
             // An attempt that was killed may have left an empty one.
@@ -161,7 +161,7 @@ impl Place {
     }
 
     /// Removes every stage. The account may fill one with links, which this does not follow.
-    pub fn clear(&self) -> Result<(), RecoveryError> {
+    pub fn clear(&self) -> Result<(), LoadError> {
         self.stages().iter().try_for_each(|stage| remove(stage).map_err(cannot("remove", stage)))
     }
 }

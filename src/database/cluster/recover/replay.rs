@@ -17,11 +17,11 @@ use std::thread;
 
 use crate::base::monitor::Event;
 use crate::database::cluster::recover::Supply;
-use crate::database::cluster::recover::error::{RecoveryError, cannot};
 use crate::database::cluster::recover::fetch::{Fetched, link_tablespace, write};
 use crate::database::cluster::recover::place::{names, remove};
 use crate::database::cluster::recover::server::{ASK, FATAL, NOT_ARCHIVED, Run, Server};
 use crate::database::cluster::recover::site::Site;
+use crate::database::error::{LoadError, cannot};
 use crate::database::manifest::layout::UNSAVED;
 use crate::repo::wal::authors::Reader;
 use crate::repo::wal::base::Span;
@@ -100,7 +100,7 @@ fn draft(log: &Path, name: &str) -> PathBuf {
 }
 
 /// Puts a draft into the log, as a file that need not be archived.
-fn publish(owner: Owner, log: &Path, name: &str) -> Result<(), RecoveryError> {
+fn publish(owner: Owner, log: &Path, name: &str) -> Result<(), LoadError> {
     let publish = || {
         fs::write(log.join(format!("archive_status/{name}.done")), "")?;
         fs::rename(draft(log, name), log.join(name))
@@ -108,7 +108,7 @@ fn publish(owner: Owner, log: &Path, name: &str) -> Result<(), RecoveryError> {
     owner.act(publish).map_err(cannot("write", &log.join(name)))
 }
 
-fn write_draft(owner: Owner, log: &Path, name: &str, contents: &[u8]) -> Result<(), RecoveryError> {
+fn write_draft(owner: Owner, log: &Path, name: &str, contents: &[u8]) -> Result<(), LoadError> {
     use std::io::Write as _;
     use std::os::unix::fs::OpenOptionsExt as _;
     let path = draft(log, name);
@@ -151,7 +151,7 @@ pub fn replay(
     server: &mut Server<'_>,
     fetched: &Fetched,
     supply: &Supply<'_>,
-) -> Result<Replayed, RecoveryError> {
+) -> Result<Replayed, LoadError> {
     let (recovery, owner, log_dir, limits) =
         (site.recovery, site.owner, site.log_stage(), fetched.control.limits);
     let log_sizes = log_sizes(&log_dir);
@@ -259,7 +259,7 @@ fn unlogged(site: &Site<'_>) -> BTreeSet<PathBuf> {
 
 impl Replaying<'_, '_> {
     /// `is_enclosed` is true for a server in a container, which has only the places that it was started with.
-    fn provide_for(&mut self, needs: Needs, is_enclosed: bool) -> Result<(), RecoveryError> {
+    fn provide_for(&mut self, needs: Needs, is_enclosed: bool) -> Result<(), LoadError> {
         for limits in needs.limits {
             let needed = limits.after(&self.needed);
             self.is_outdated |= needed != self.needed;
@@ -282,8 +282,8 @@ impl Replaying<'_, '_> {
         server: &mut Server<'_>,
         replay: &Replay,
         archived: &[&Stored],
-        pieces: Receiver<Result<Piece, RecoveryError>>,
-    ) -> Result<Run, RecoveryError> {
+        pieces: Receiver<Result<Piece, LoadError>>,
+    ) -> Result<Run, LoadError> {
         let (stage, log, owner) = (self.site.data.stage.clone(), self.site.log_stage(), self.site.owner);
         for name in ["standby.signal", "backup_manifest"] {
             owner.act(|| remove(&stage.join(name))).map_err(cannot("remove", &stage.join(name)))?;
@@ -360,8 +360,8 @@ impl Replaying<'_, '_> {
         options.into_iter().collect()
     }
 
-    fn expect_arrived(&self, run: &Run, replay: &Replay) -> Result<(), RecoveryError> {
-        let failed = |what: String| RecoveryError::failed(format!("{what}:\n{}", run.quoted()));
+    fn expect_arrived(&self, run: &Run, replay: &Replay) -> Result<(), LoadError> {
+        let failed = |what: String| LoadError::failed(format!("{what}:\n{}", run.quoted()));
         let is_standby = self.site.recovery.purpose == Purpose::Standby;
         if !run.is_clean
             || !if is_standby { run.log.contains("shutdown at recovery target") } else { run.was_ready }
@@ -395,7 +395,7 @@ impl Replaying<'_, '_> {
         }
     }
 
-    fn clean_up(&self, hidden: &Hidden) -> Result<(), RecoveryError> {
+    fn clean_up(&self, hidden: &Hidden) -> Result<(), LoadError> {
         let (stage, log, owner) = (&self.site.data.stage, self.site.log_stage(), self.site.owner);
         let own = [own_file("conf"), own_file("hba"), "postmaster.opts".into(), "recovery.signal".into()];
         let drafts = names(&log)

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::database::cluster::recover::Supply;
-use crate::database::cluster::recover::error::RecoveryError;
+use crate::database::error::LoadError;
 use crate::database::manifest::layout::Layout;
 use crate::database::throwaway::image::Image;
 use crate::sys::command::{Cut, Input, Invocation};
@@ -69,7 +69,7 @@ impl<'a> Server<'a> {
         recovery: &'a Recovery,
         layout: &Layout,
         supply: &'a Supply<'a>,
-    ) -> Result<Self, RecoveryError> {
+    ) -> Result<Self, LoadError> {
         let version = supply.dump.version.as_deref().unwrap_or_default();
         let major =
             version.split(|c: char| !c.is_ascii_digit()).next().and_then(|it| it.parse().ok()).unwrap_or(0);
@@ -98,7 +98,7 @@ impl<'a> Server<'a> {
     }
 
     /// Finds the server of the cluster's major version.
-    pub fn find_programs(&mut self) -> Result<&str, RecoveryError> {
+    pub fn find_programs(&mut self) -> Result<&str, LoadError> {
         if self.programs.is_none() {
             let major = self.major.to_string();
             let usual = [format!("/usr/lib/postgresql/{major}/bin"), format!("/usr/pgsql-{major}/bin")];
@@ -116,7 +116,7 @@ impl<'a> Server<'a> {
             let text = format!(
                 "this needs the server of PostgreSQL {major}: {image}install it, or name its directory"
             );
-            RecoveryError::failed(text).because(Cause::NotInstalled)
+            LoadError::failed(text).because(Cause::NotInstalled)
         })
     }
 
@@ -179,26 +179,26 @@ impl<'a> Server<'a> {
         invocation: &Invocation,
         command: &CommandLine,
         input: Input<'_>,
-    ) -> Result<String, RecoveryError> {
+    ) -> Result<String, LoadError> {
         let finished = invocation.run(input, Some(self.supply.reading.interrupt))?;
         let kind =
             if finished.cut == Some(Cut::Interrupted) { ErrorKind::Interrupted } else { ErrorKind::Failed };
         if finished.is_success() {
             Ok(finished.text())
         } else {
-            Err(RecoveryError::new(kind, command.failure(&finished)))
+            Err(LoadError::new(kind, command.failure(&finished)))
         }
     }
 
     /// Unpacks the tar `input` into `dir`.
-    pub fn unpack(&self, dir: &Path, input: Input<'_>) -> Result<(), RecoveryError> {
+    pub fn unpack(&self, dir: &Path, input: Input<'_>) -> Result<(), LoadError> {
         let way = if self.must_open(dir) { OPENED.to_owned() } else { dir.display().to_string() };
         let command = self.as_owner(script(r#"exec tar --extract --file=- --directory "$1""#, [way]), dir);
         self.succeed(&(self.supply.prepare)(&command)?, &command, input).map(drop)
     }
 
     /// Compares the files in `dir` with their `backup_manifest`.
-    pub fn verify(&mut self, dir: &Path) -> Result<(), RecoveryError> {
+    pub fn verify(&mut self, dir: &Path) -> Result<(), LoadError> {
         let program = format!("{}/pg_verifybackup", self.find_programs()?);
         let command = self.placed(
             script(r#"cd / && exec "$1" --quiet "$2""#, [program, self.way_to(dir)]),
@@ -213,8 +213,8 @@ impl<'a> Server<'a> {
         &mut self,
         dirs: &[PathBuf],
         options: &[(String, String)],
-        provide: &mut dyn FnMut(&str) -> Result<u8, RecoveryError>,
-    ) -> Result<Run, RecoveryError> {
+        provide: &mut dyn FnMut(&str) -> Result<u8, LoadError>,
+    ) -> Result<Run, LoadError> {
         let (program, data) = (format!("{}/postgres", self.find_programs()?), self.way_to(&dirs[0]));
         let options = options.iter().map(|(name, value)| format!("--{name}={value}"));
         let words = [data.clone(), program, "-D".into(), data].into_iter().chain(options);
@@ -223,7 +223,7 @@ impl<'a> Server<'a> {
         let mut dialogue = Dialogue::start(&(self.supply.prepare)(&command)?, interrupt)?;
         let lost = |error: std::io::Error| {
             let kind = if interrupt.is_set() { ErrorKind::Interrupted } else { ErrorKind::Failed };
-            RecoveryError::new(kind, chain(&error))
+            LoadError::new(kind, chain(&error))
         };
         let (mut was_ready, mut failure) = (false, None);
         loop {
@@ -260,7 +260,7 @@ fn script(text: &str, words: impl IntoIterator<Item = String>) -> CommandLine {
         .variable("LC_ALL", "C")
 }
 
-fn no_account(name: &str) -> RecoveryError {
-    RecoveryError::usage(format!("there is no account {name:?} on this machine; --run-as names the server's"))
+fn no_account(name: &str) -> LoadError {
+    LoadError::usage(format!("there is no account {name:?} on this machine; --run-as names the server's"))
         .because(Cause::NotInstalled)
 }

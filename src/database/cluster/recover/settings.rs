@@ -10,11 +10,11 @@ use std::path::{Path, PathBuf};
 
 use crate::database::cluster::configuration::{self, Configuration, Reader, names_place};
 use crate::database::cluster::recover::Supply;
-use crate::database::cluster::recover::error::{RecoveryError, cannot};
 use crate::database::cluster::recover::fetch::{AUTO, Fetched, write};
 use crate::database::cluster::recover::place::{exists, make_private, make_way, names, remove, with_suffix};
 use crate::database::cluster::recover::replay::{ORIGINS, Replayed, origins_setting};
 use crate::database::cluster::recover::site::Site;
+use crate::database::error::{LoadError, cannot};
 use crate::database::manifest::layout::{ConfigurationPaths, joined};
 use crate::repo::wal::name::File;
 use crate::sys::file::sync_file_system;
@@ -87,7 +87,7 @@ pub fn settle(
     replayed: &Replayed,
     major: u32,
     supply: &Supply<'_>,
-) -> Result<Settled, RecoveryError> {
+) -> Result<Settled, LoadError> {
     let (stage, purpose) = (&site.data.stage, site.recovery.purpose);
     let mut settled = Settled { kept: fetched.kept.clone(), ..Settled::default() };
     let mut auto = Vec::new();
@@ -141,7 +141,7 @@ impl Settled {
         fetched: &Fetched,
         replayed: &Replayed,
         major: u32,
-    ) -> Result<(), RecoveryError> {
+    ) -> Result<(), LoadError> {
         let (layout, stage) = (&site.layout, &site.data.stage);
         let mut found = match layout.configuration.clone() {
             Some(paths) => Configuration { paths, files: fetched.configuration.clone() },
@@ -205,7 +205,7 @@ impl Settled {
     }
 
     /// Writes the files outside the data directory that are missing, and notes those that differ.
-    fn restore_outside(&mut self, site: &Site<'_>, found: &Configuration) -> Result<(), RecoveryError> {
+    fn restore_outside(&mut self, site: &Site<'_>, found: &Configuration) -> Result<(), LoadError> {
         let outside =
             |path: &Path| site.layout.outside(path).filter(|_| !path.starts_with(&site.layout.data));
         let make = |dir: &Path| {
@@ -298,7 +298,7 @@ impl Settled {
     }
 
     /// Once the cluster is in its places: replaces the files that differ. Returns where old things are kept.
-    pub fn finish(&mut self, site: &Site<'_>) -> Result<Vec<PathBuf>, RecoveryError> {
+    pub fn finish(&mut self, site: &Site<'_>) -> Result<Vec<PathBuf>, LoadError> {
         let mut kept = Vec::from_iter(self.kept.take());
         for (path, text) in std::mem::take(&mut self.differing) {
             let mut numbered = (1..).map(|number: u64| with_suffix(&path, &format!("replaced-{number}")));
@@ -319,12 +319,7 @@ impl Settled {
 }
 
 /// Writes a file of the configuration with no more than the account's rights; the old one is copied `aside`.
-fn write_outside(
-    site: &Site<'_>,
-    path: &Path,
-    text: &[u8],
-    aside: Option<&Path>,
-) -> Result<(), RecoveryError> {
+fn write_outside(site: &Site<'_>, path: &Path, text: &[u8], aside: Option<&Path>) -> Result<(), LoadError> {
     let write = || {
         use std::io::Write as _;
         use std::os::unix::fs::OpenOptionsExt as _;

@@ -8,9 +8,9 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
-use crate::database::cluster::recover::error::{RecoveryError, cannot};
 use crate::database::cluster::recover::place::{Place, real, remove};
 use crate::database::cluster::recover::{Supply, journal};
+use crate::database::error::{LoadError, cannot};
 use crate::database::manifest::layout::{Layout, TABLESPACES};
 use crate::sys::owner::Owner;
 use crate::system::action::recovery::{Occupant, Recovery};
@@ -63,7 +63,7 @@ impl<'a> Site<'a> {
         layout: Layout,
         owner: Owner,
         supply: &Supply<'_>,
-    ) -> Result<Self, RecoveryError> {
+    ) -> Result<Self, LoadError> {
         let data = Place::new(real(Path::new(&recovery.directory)), None);
         let original = layout.outside(&layout.data).filter(|path| path.is_absolute());
         let is_in_place = original.is_some_and(|original| real(&original) == data.dir);
@@ -126,7 +126,7 @@ impl<'a> Site<'a> {
         oid: u32,
         location: &Path,
         supply: &Supply<'_>,
-    ) -> Result<bool, RecoveryError> {
+    ) -> Result<bool, LoadError> {
         if self.homes.contains_key(&oid) {
             return Ok(false);
         }
@@ -142,12 +142,12 @@ impl<'a> Site<'a> {
         Ok(new.is_some())
     }
 
-    fn take_lock(&mut self) -> Result<(), RecoveryError> {
+    fn take_lock(&mut self) -> Result<(), LoadError> {
         let dir = &self.data.dir;
         if self.lock.is_none() && dir.is_dir() {
             let file = File::open(dir).map_err(cannot("open", dir))?;
             if matches!(file.try_lock(), Err(fs::TryLockError::WouldBlock)) {
-                return Err(RecoveryError::new(
+                return Err(LoadError::new(
                     ErrorKind::Busy,
                     format!("another recovery is at work in {}", shown(dir)),
                 ));
@@ -157,7 +157,7 @@ impl<'a> Site<'a> {
         Ok(())
     }
 
-    fn prepare(&mut self, mut place: Place) -> Result<(), RecoveryError> {
+    fn prepare(&mut self, mut place: Place) -> Result<(), LoadError> {
         place.make(self.owner)?;
         place.clear()?;
         if !self.is_delta() {

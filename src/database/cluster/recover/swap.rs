@@ -7,16 +7,16 @@ use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::PathBuf;
 
-use crate::database::cluster::recover::error::{RecoveryError, cannot};
 use crate::database::cluster::recover::journal::{Move, VERSION, WORK, journal, undo};
 use crate::database::cluster::recover::place::{Place, exists, names, relink, remove};
 use crate::database::cluster::recover::site::{LOG, Site};
+use crate::database::error::{LoadError, cannot};
 use crate::database::manifest::layout::moved;
 use crate::sys::exact_path::ExactPath;
 use crate::sys::file::{sync_dir, sync_file_system};
 
 /// Gives the new cluster its final links, and drops the places of tablespaces that the log has dropped.
-fn finish_links(site: &mut Site<'_>) -> Result<(), RecoveryError> {
+fn finish_links(site: &mut Site<'_>) -> Result<(), LoadError> {
     let links = site.data.stage.join("pg_tblspc");
     site.homes.retain(|oid, _| exists(&links.join(oid.to_string())));
     for (dir, place) in std::mem::take(&mut site.apart) {
@@ -42,7 +42,7 @@ fn finish_links(site: &mut Site<'_>) -> Result<(), RecoveryError> {
 }
 
 /// Returns the directories in which the old cluster is kept.
-pub fn put_in_place(site: &mut Site<'_>) -> Result<Vec<PathBuf>, RecoveryError> {
+pub fn put_in_place(site: &mut Site<'_>) -> Result<Vec<PathBuf>, LoadError> {
     finish_links(site)?;
     let mode = fs::Permissions::from_mode(site.layout.mode.map_or(0o700, |mode| mode & 0o750 | 0o700));
     site.owner
@@ -64,7 +64,7 @@ pub fn put_in_place(site: &mut Site<'_>) -> Result<Vec<PathBuf>, RecoveryError> 
             .places()
             .filter(|_| is_turn)
             .try_for_each(|place| sync_dir(&place.dir))
-            .map_err(RecoveryError::from);
+            .map_err(LoadError::from);
         if let Err(error) =
             synced.and_then(|()| site.owner.act(|| fs::rename(from, to)).map_err(cannot("move", from)))
         {
@@ -78,7 +78,7 @@ pub fn put_in_place(site: &mut Site<'_>) -> Result<Vec<PathBuf>, RecoveryError> 
 }
 
 /// All moves in order, and the directories that were made for the old cluster.
-fn moves(site: &Site<'_>) -> Result<(Vec<Move>, Vec<PathBuf>), RecoveryError> {
+fn moves(site: &Site<'_>) -> Result<(Vec<Move>, Vec<PathBuf>), LoadError> {
     let (data, work) = (&site.data, site.data.stage.join(WORK));
     let (mut out, mut into, mut kept) = (Vec::new(), Vec::new(), Vec::new());
     for place in site.places() {

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::database::cluster::recover::error::{RecoveryError, cannot};
 use crate::database::cluster::recover::place::{Place, exists, is_mount_point, names, real, remove};
 use crate::database::cluster::recover::site::{LOG, Site, UNFINISHED};
 use crate::database::cluster::recover::{Supply, journal};
 use crate::database::cluster::{PLACE, TAR};
+use crate::database::error::{LoadError, cannot};
 use crate::database::manifest::layout::UNSAVED;
 use crate::repo::wal::base::SYSTEM;
 use crate::repo::wal::local::system_of;
@@ -50,7 +50,7 @@ fn server_in(dir: &Path) -> Option<u32> {
 
 impl Site<'_> {
     /// Undoes and removes what a killed attempt has left.
-    pub(super) fn take_over_attempt(&mut self) -> Result<(), RecoveryError> {
+    pub(super) fn take_over_attempt(&mut self) -> Result<(), LoadError> {
         self.take_lock()?;
         let dir = &self.data.dir;
         // Earlier releases have worked here; a server that somebody has started there makes it theirs.
@@ -61,7 +61,7 @@ impl Site<'_> {
             let begun = Instant::now();
             while let Some(pid) = server_in(&stage) {
                 if begun.elapsed() > ENDING {
-                    return Err(RecoveryError::failed(format!(
+                    return Err(LoadError::failed(format!(
                         "a server is running in {}, as process {pid}",
                         shown(&stage)
                     )));
@@ -111,10 +111,10 @@ impl Site<'_> {
         contents
     }
 
-    pub(super) fn admit_occupant(&self, supply: &Supply<'_>) -> Result<(), RecoveryError> {
+    pub(super) fn admit_occupant(&self, supply: &Supply<'_>) -> Result<(), LoadError> {
         let (dir, contents) = (&self.data.dir, self.old_contents());
         let is_cluster = self.has_cluster() || self.is_unfinished() || exists(&dir.join("global/pg_control"));
-        let refuse = |why: &str| Err(RecoveryError::failed(format!("{} {why}", shown(dir))));
+        let refuse = |why: &str| Err(LoadError::failed(format!("{} {why}", shown(dir))));
         if exists(dir) && !dir.is_dir() {
             return refuse("is not a directory");
         }
@@ -146,18 +146,18 @@ impl Site<'_> {
     }
 
     /// Fails if a server was started in any place since it was claimed.
-    pub fn expect_stopped(&self) -> Result<(), RecoveryError> {
+    pub fn expect_stopped(&self) -> Result<(), LoadError> {
         let mut occupied = self.places().filter(|place| !place.is_direct() && !place.contents().is_empty());
         occupied.find_map(|place| Some(running(&place.dir, server_in(&place.dir)?))).map_or(Ok(()), Err)
     }
 
-    pub(super) fn admit(&self, dir: &Path, supply: &Supply<'_>) -> Result<(), RecoveryError> {
+    pub(super) fn admit(&self, dir: &Path, supply: &Supply<'_>) -> Result<(), LoadError> {
         let refused = |refusal: crate::restore::guard::Refusal| {
-            RecoveryError::usage(format!("{refusal}; {}", refusal.remedy()))
+            LoadError::usage(format!("{refusal}; {}", refusal.remedy()))
         };
         supply.guards.protected.admit_place(dir).map_err(refused)?;
         if let Some(store) = supply.guards.protected.store_inside(dir) {
-            return Err(RecoveryError::usage(format!(
+            return Err(LoadError::usage(format!(
                 "the repository {} is inside {}, whose contents are replaced: move it out, or name another directory",
                 shown(&store),
                 shown(dir)
@@ -174,7 +174,7 @@ impl Site<'_> {
     }
 
     /// Checks a place outside the data directory.
-    pub(super) fn admit_apart(&self, place: &Place, supply: &Supply<'_>) -> Result<(), RecoveryError> {
+    pub(super) fn admit_apart(&self, place: &Place, supply: &Supply<'_>) -> Result<(), LoadError> {
         let dir = &place.dir;
         self.admit(&place.only.iter().fold(dir.clone(), |dir, only| dir.join(only)), supply)?;
         if place.contents().is_empty() {
@@ -193,9 +193,9 @@ impl Site<'_> {
             () if is_linked && self.may_replace() || is_left && is_log && is_allowed => Ok(()),
             () if is_left && is_log => {
                 let text = format!("{} is not empty: it holds a part of a cluster", shown(dir));
-                Err(RecoveryError::failed(text).because(Cause::Exists))
+                Err(LoadError::failed(text).because(Cause::Exists))
             }
-            () => Err(RecoveryError::failed(format!(
+            () => Err(LoadError::failed(format!(
                 "{} holds files that are not those of the cluster in {}: move them away, or name another place with --map",
                 shown(dir),
                 shown(&self.data.dir)
@@ -203,7 +203,7 @@ impl Site<'_> {
         }
     }
 
-    pub(super) fn expect_room(&self, supply: &Supply<'_>) -> Result<(), RecoveryError> {
+    pub(super) fn expect_room(&self, supply: &Supply<'_>) -> Result<(), LoadError> {
         let mut needs: BTreeMap<u64, (&Path, u64, u64)> = BTreeMap::new();
         for file in supply
             .dump
@@ -221,22 +221,22 @@ impl Site<'_> {
         };
         let delta = if self.has_cluster() { "; --delta needs no room for a second cluster" } else { "" };
         let (needed, free) = (format::size(needed), format::size(free));
-        Err(RecoveryError::failed(format!(
+        Err(LoadError::failed(format!(
             "there is no room in {}: the cluster needs {needed}, and {free} are free{delta}",
             shown(dir)
         )))
     }
 }
 
-fn running(dir: &Path, pid: u32) -> RecoveryError {
-    RecoveryError::failed(format!(
+fn running(dir: &Path, pid: u32) -> LoadError {
+    LoadError::failed(format!(
         "a server is running in {}, as process {pid}: stop it first, or name another directory",
         shown(dir)
     ))
 }
 
-pub(super) fn of_original(dir: &Path) -> RecoveryError {
-    RecoveryError::usage(format!(
+pub(super) fn of_original(dir: &Path) -> LoadError {
+    LoadError::usage(format!(
         "{} is a place of the original cluster, which a copy must not touch",
         shown(dir)
     ))

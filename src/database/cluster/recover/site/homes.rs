@@ -6,10 +6,10 @@
 use std::path::{Path, PathBuf};
 
 use crate::database::cluster::recover::Supply;
-use crate::database::cluster::recover::error::RecoveryError;
 use crate::database::cluster::recover::place::{Place, is_mount_point, names, real};
 use crate::database::cluster::recover::site::admit::of_original;
 use crate::database::cluster::recover::site::{Home, LOG, Site};
+use crate::database::error::LoadError;
 use crate::database::manifest::layout::{TABLESPACES, joined};
 use crate::repo::wal::base::SYSTEM;
 use crate::repo::wal::local::system_of;
@@ -28,13 +28,13 @@ impl Site<'_> {
     }
 
     /// A location may be that of a tablespace which the log creates, but a name must be known.
-    pub(super) fn expect_known_names(&self) -> Result<(), RecoveryError> {
+    pub(super) fn expect_known_names(&self) -> Result<(), LoadError> {
         let known: Vec<&str> =
             self.layout.tablespaces.iter().map(|space| space.name.as_str()).chain([LOG]).collect();
         match self.recovery.map.keys().find(|name| !name.starts_with('/') && !known.contains(&name.as_str()))
         {
             None => Ok(()),
-            Some(name) => Err(RecoveryError::usage(format!(
+            Some(name) => Err(LoadError::usage(format!(
                 "the base backup has no place {name:?} to map; it has {}, and a later tablespace is named by its location",
                 known.join(", ")
             ))),
@@ -80,7 +80,7 @@ impl Site<'_> {
         name: Option<&str>,
         location: &Path,
         supply: &Supply<'_>,
-    ) -> Result<Option<Place>, RecoveryError> {
+    ) -> Result<Option<Place>, LoadError> {
         let inner = format!("{TABLESPACES}/{oid}");
         let own = Home { dir: self.data.dir.join(&inner), link: format!("../{inner}").into() };
         // The administrator may have moved it since.
@@ -102,7 +102,7 @@ impl Site<'_> {
             || self.log.as_ref().is_some_and(|(log, _)| log.dir == home.dir)
             || home.dir == self.data.dir
         {
-            return Err(RecoveryError::usage(format!(
+            return Err(LoadError::usage(format!(
                 "two places of the cluster cannot both go to {}",
                 shown(&home.dir)
             )));

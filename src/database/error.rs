@@ -1,4 +1,4 @@
-//! Why a recovery was refused or has failed.
+//! Why a load or a recovery was refused or has failed.
 
 use std::io;
 use std::path::Path;
@@ -13,13 +13,13 @@ use crate::system::action::task::Cause;
 use crate::text::escape;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RecoveryError {
+pub struct LoadError {
     pub kind: ErrorKind,
     pub why: String,
     pub cause: Option<Cause>,
 }
 
-impl RecoveryError {
+impl LoadError {
     pub fn new(kind: ErrorKind, why: impl Into<String>) -> Self {
         Self { kind, why: why.into(), cause: None }
     }
@@ -32,20 +32,20 @@ impl RecoveryError {
         Self::new(ErrorKind::Usage, why)
     }
 
-    pub fn because(self, cause: Cause) -> Self {
-        Self { cause: Some(cause), ..self }
+    pub fn because(self, cause: impl Into<Option<Cause>>) -> Self {
+        Self { cause: cause.into(), ..self }
     }
 }
 
 /// The error of trying to `act` on `path`.
-pub fn cannot(act: &'static str, path: &Path) -> impl Fn(io::Error) -> RecoveryError + use<> {
+pub fn cannot(act: &'static str, path: &Path) -> impl Fn(io::Error) -> LoadError + use<> {
     let path = escape::path(path).to_string();
-    move |error| RecoveryError::failed(format!("cannot {act} {path}: {error}"))
+    move |error| LoadError::failed(format!("cannot {act} {path}: {error}"))
 }
 
 macro_rules! from_errors {
     ($($error:ty),*) => {$(
-        impl From<$error> for RecoveryError {
+        impl From<$error> for LoadError {
             fn from(error: $error) -> Self {
                 Self::new(error.kind(), chain(&error))
             }
@@ -55,7 +55,7 @@ macro_rules! from_errors {
 
 from_errors!(BrowseError, RestoreError, SysError, WalError);
 
-impl From<SourceError> for RecoveryError {
+impl From<SourceError> for LoadError {
     fn from(error: SourceError) -> Self {
         Self::new(error.kind, chain(&error))
     }
