@@ -23,7 +23,7 @@ use crate::notifying::{CliSecrets, Notifications};
 use crate::runbook::answer::leave;
 use crate::runbook::link::{Grant, Links};
 use crate::runbook::model::EvidenceForm;
-use crate::runbook::record::{Answer, AskKind, OperatorAction};
+use crate::runbook::record::{Answer, Ask, AskKind, OperatorAction};
 use crate::runbook::runs::Runs;
 use crate::runbook::services::{Delivery, Message, OpenQuestion, Services};
 use crate::runbook::state::RunState;
@@ -125,16 +125,17 @@ impl CliServices {
     fn invitations(&self, asks: &OpenQuestion, who: &str) -> Vec<Link> {
         let Some((links, base)) = &self.links else { return Vec::new() };
         let now = SystemClock.now().seconds;
-        let seconds =
-            asks.within_seconds.and_then(|seconds| i64::try_from(seconds).ok()).unwrap_or(LINK_SECONDS);
+        let seconds = seconds_to_answer(&asks.ask)
+            .and_then(|seconds| i64::try_from(seconds).ok())
+            .unwrap_or(LINK_SECONDS);
         // Double the time, because an escalation restarts the wait and the link must still work.
         let expires = now.saturating_add(seconds.saturating_mul(2)).saturating_add(60);
-        grants(&asks.run, &asks.step, asks.kind, &asks.options, who, expires)
+        grants(&asks.run, &asks.step, asks.ask.kind, &asks.ask.options, who, expires)
             .into_iter()
             .map(|(label, grant)| Link {
                 label,
                 url: format!("{base}/a/{}", links.token(&grant)),
-                opens: asks.evidence != EvidenceForm::None && grant.deed == OperatorAction::Ack,
+                opens: asks.ask.evidence != EvidenceForm::None && grant.deed == OperatorAction::Ack,
             })
             .collect()
     }
@@ -162,12 +163,13 @@ impl CliServices {
             let lines: String = lines.collect();
             event.text.push_str(&format!("\n{lines}"));
             // Acknowledgeable messages already include their own instructions.
-            if asks.kind != AskKind::Acknowledgement {
+            if asks.ask.kind != AskKind::Acknowledgement {
                 event.text.push_str(&how_to_answer(asks));
             }
             event.details.insert("step".into(), asks.step.clone());
         }
-        let is_acknowledged = message.asks.as_ref().is_some_and(|asks| asks.kind == AskKind::Acknowledgement);
+        let is_acknowledged =
+            message.asks.as_ref().is_some_and(|asks| asks.ask.kind == AskKind::Acknowledgement);
         let action = if is_acknowledged { Action::Trigger } else { Action::Notice };
         let notifier = notifications.notifier().map_err(|failure| failure.message().to_owned())?;
         notifier.send(event, action, &[who.to_owned()], None).map_err(|error| chain(&error))?;
@@ -299,28 +301,33 @@ pub fn grants(
     }
 }
 
+fn seconds_to_answer(ask: &Ask) -> Option<u64> {
+    ask.within_ms.map(|ms| (ms / 1000).max(1))
+}
+
 /// The instructions for answering, appended to a question.
 fn how_to_answer(asks: &OpenQuestion) -> String {
-    let mut text =
-        format!("\n\nType: lifeboat runbook {}", commands_for(asks).join("\nor: lifeboat runbook "));
-    if asks.kind == AskKind::Approval {
+    let mut text = format!(
+        "\n\nType: lifeboat runbook {}",
+        commands_for(&asks.run, &asks.step, &asks.ask).join("\nor: lifeboat runbook ")
+    );
+    if asks.ask.kind == AskKind::Approval {
         text += &format!("\nTo refuse: lifeboat runbook approve {} {} --refuse", asks.run, asks.step);
     }
-    if let Some(seconds) = asks.within_seconds {
+    if let Some(seconds) = seconds_to_answer(&asks.ask) {
         text += &format!("\nAnswer within {}.", spell(Duration::from_secs(seconds)));
     }
     text
 }
 
 /// The commands that answer a question, without the program's name: one for each option of a choice.
-pub fn commands_for(asks: &OpenQuestion) -> Vec<String> {
-    let (run, step) = (&asks.run, &asks.step);
+pub fn commands_for(run: &str, step: &str, ask: &Ask) -> Vec<String> {
     let choose = |(value, meaning): &(String, String)| {
         format!("ack {run} {step} --choose {}  # {}", shell(value), meaning.replace('\n', " "))
     };
-    match (asks.kind, asks.evidence) {
+    match (ask.kind, ask.evidence) {
         (AskKind::Approval, _) => vec![format!("approve {run} {step}")],
-        (AskKind::Choice, _) => asks.options.iter().map(choose).collect(),
+        (AskKind::Choice, _) => ask.options.iter().map(choose).collect(),
         (_, EvidenceForm::None) => vec![format!("ack {run} {step}")],
         (_, EvidenceForm::Text) => vec![format!("ack {run} {step} --note 'done, and looked at'")],
         (_, EvidenceForm::File) => vec![format!("ack {run} {step} --file 'the evidence'")],

@@ -218,6 +218,33 @@ impl RunEnd {
     }
 }
 
+/// How a step has ended.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Ended {
+    pub step: String,
+    pub end: StepEnd,
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub output: Value,
+    /// The exit status or HTTP status.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status: Option<i64>,
+    /// Why the step failed, was skipped, or only partly succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// The person who decided the outcome.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
+    /// Why the step was skipped. Older journals have only `error`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub skip: Option<Skip>,
+}
+
+impl Ended {
+    pub fn new(path: &str, end: StepEnd, error: Option<String>) -> Self {
+        Self { step: path.to_owned(), end, output: Value::Null, status: None, error, by: None, skip: None }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 pub enum Record {
@@ -289,24 +316,7 @@ pub enum Record {
         /// How the doubt was resolved: by the step's check, by a person, or because repeating is safe.
         how: String,
     },
-    Ended {
-        step: String,
-        end: StepEnd,
-        #[serde(default, skip_serializing_if = "Value::is_null")]
-        output: Value,
-        /// The exit status or HTTP status.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        status: Option<i64>,
-        /// Why the step failed, was skipped, or only partly succeeded.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        error: Option<String>,
-        /// The person who decided the outcome.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        by: Option<String>,
-        /// Why the step was skipped. Older journals have only `error`.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        skip: Option<Skip>,
-    },
+    Ended(Ended),
     /// The run has stopped until a person resumes it.
     Halted {
         step: String,

@@ -6,8 +6,7 @@
 use crate::base::secret::SecretText;
 use crate::notify::event::Severity;
 use crate::notify::model::SecretSource;
-use crate::runbook::model::EvidenceForm;
-use crate::runbook::record::{AskKind, Entry};
+use crate::runbook::record::{Ask, Entry};
 use crate::runbook::state::RunState;
 use crate::sys::command::Invocation;
 use crate::sys::home::Home;
@@ -34,13 +33,7 @@ pub struct Message {
 pub struct OpenQuestion {
     pub run: String,
     pub step: String,
-    pub kind: AskKind,
-    /// The options with their descriptions.
-    pub options: Vec<(String, String)>,
-    /// The evidence that the answer must include.
-    pub evidence: EvidenceForm,
-    /// Seconds until the question expires; `None` if it never does.
-    pub within_seconds: Option<u64>,
+    pub ask: Ask,
 }
 
 /// The result of submitting a message.

@@ -9,7 +9,7 @@ use crate::base::time::Timestamp;
 use crate::runbook::model::Action;
 use crate::runbook::read;
 use crate::runbook::record::{
-    Answer, Ask, BY_TIME_OUT, Entry, Header, OperatorAction, Record, RunEnd, Skip, StepEnd,
+    Answer, Ask, BY_TIME_OUT, Ended, Entry, Header, OperatorAction, Record, RunEnd, Skip, StepEnd,
 };
 use crate::runbook::shortfall::Shortfall;
 
@@ -195,16 +195,18 @@ impl RunState {
                 known.error = Some(why.clone());
             }),
             Record::Settled { .. } | Record::PassedOver { .. } => {}
-            Record::Ended { step, end, output, status, error, by, skip } => self.change(step, |known| {
-                if let Some(asked) = &known.asked {
-                    known.people = between(asked.first, time);
-                }
-                (known.progress, known.ended) = (Progress::Ended(*end), Some(time));
-                (known.output, known.status) = (output.clone(), *status);
-                (known.error, known.by) = (error.clone(), by.clone());
-                let older = error.as_deref().filter(|_| *end == StepEnd::Skipped).map(Skip::of_older);
-                known.skip = skip.or(older);
-            }),
+            Record::Ended(Ended { step, end, output, status, error, by, skip }) => {
+                self.change(step, |known| {
+                    if let Some(asked) = &known.asked {
+                        known.people = between(asked.first, time);
+                    }
+                    (known.progress, known.ended) = (Progress::Ended(*end), Some(time));
+                    (known.output, known.status) = (output.clone(), *status);
+                    (known.error, known.by) = (error.clone(), by.clone());
+                    let older = error.as_deref().filter(|_| *end == StepEnd::Skipped).map(Skip::of_older);
+                    known.skip = skip.or(older);
+                })
+            }
             Record::Halted { step, why } => self.halted = Some((step.clone(), why.clone())),
             Record::RollingBack { step } => self.rolling_back = Some(step.clone()),
             Record::Finished { end, why, .. } => {

@@ -45,6 +45,11 @@ impl Done {
         Self::Succeeded { output: output.into(), status: None, by: None }
     }
 
+    /// A success on somebody's word.
+    pub fn decided(output: impl Into<Value>, by: &str) -> Self {
+        Self::Succeeded { output: output.into(), status: None, by: Some(by.to_owned()) }
+    }
+
     /// A retryable failure.
     pub fn failed(error: impl Into<String>) -> Self {
         Self::Failed { error: error.into(), status: None, by: None, may_retry: true }
@@ -159,7 +164,7 @@ impl Engine<'_> {
         if matches!(&step.action, Action::Plan(plan) if plan.verb == "apply") {
             words.push(format!("--once={}", self.once(path)));
         }
-        let repository = step.action.repository().map(text).transpose()?;
+        let repository = step.repository.as_ref().map(text).transpose()?;
         words.push("--json".into());
         let run = values["run"]["id"].as_str().unwrap_or_default();
         let mut invocation = self.context.services.lifeboat(&words, repository.as_deref());
@@ -304,6 +309,11 @@ impl Engine<'_> {
             Ok(filled) => filled,
             Err(why) => return Ok(Done::failed_for_good(why)),
         };
+        let is_waiting =
+            self.log.with(|state| state.steps.get(path).is_some_and(|known| known.asked.is_some()));
+        if let Some(done) = self.record_question(step, path, values)? {
+            return Ok(done);
+        }
         let message = Message {
             id: self.message_id(path, "told"),
             run: self.log.with(|state| state.header.run.clone()),
@@ -312,13 +322,8 @@ impl Engine<'_> {
             to,
             severity: notify.severity,
             is_drill: false,
-            asks: notify.acknowledge.as_ref().map(|_| self.asks(step, path)),
+            asks: self.asks(path),
         };
-        let is_waiting =
-            self.log.with(|state| state.steps.get(path).is_some_and(|known| known.asked.is_some()));
-        if let Some(done) = self.record_question(step, path, values)? {
-            return Ok(done);
-        }
         // After a crash the message is submitted again, but the outbox deduplicates it by id.
         let (told, unreached) = match self.submit(step, message, values) {
             Ok(handed) => (handed.recipients, handed.unreached),

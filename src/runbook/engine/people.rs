@@ -127,14 +127,8 @@ impl Engine<'_> {
         }
         Ok(Some(match &asking.on_timeout {
             OnTimeout::Fail => Done::failed_for_good(why),
-            OnTimeout::Proceed => {
-                Done::Succeeded { output: Value::Null, status: None, by: Some(BY_TIME_OUT.into()) }
-            }
-            OnTimeout::Choose(value) => Done::Succeeded {
-                output: Value::from(value.as_str()),
-                status: None,
-                by: Some(BY_TIME_OUT.into()),
-            },
+            OnTimeout::Proceed => Done::decided(Value::Null, BY_TIME_OUT),
+            OnTimeout::Choose(value) => Done::decided(value.as_str(), BY_TIME_OUT),
         }))
     }
 
@@ -155,7 +149,7 @@ impl Engine<'_> {
                 text: asked.ask.question.clone(),
                 severity: Severity::Warning,
                 is_drill: false,
-                asks: Some(self.asks(step, path)),
+                asks: self.asks(path),
             };
             self.submit(step, message, values)
         });
@@ -164,24 +158,10 @@ impl Engine<'_> {
         }
     }
 
-    /// Describes the question of `step`, for inclusion in a message.
-    pub fn asks(&self, step: &Step, path: &str) -> OpenQuestion {
-        let options = match &step.action {
-            Action::Choice(choice) => choice.options.clone(),
-            _ => Vec::new(),
-        };
-        let evidence = match &step.action {
-            Action::Manual(manual) => manual.evidence,
-            _ => EvidenceForm::None,
-        };
-        OpenQuestion {
-            evidence,
-            run: self.log.with(|state| state.header.run.clone()),
-            step: path.to_owned(),
-            kind: kind_of(&step.action),
-            options,
-            within_seconds: step.timeout.map(|time| time.as_secs().max(1)),
-        }
+    /// The question that `record_question` has recorded, for inclusion in a message.
+    pub fn asks(&self, path: &str) -> Option<OpenQuestion> {
+        let run = self.log.with(|state| state.header.run.clone());
+        Some(OpenQuestion { run, step: path.to_owned(), ask: self.asked(path)?.ask })
     }
 
     /// A deterministic message id, which stays the same when the run is resumed.
@@ -256,25 +236,15 @@ fn answered(asked: &Asked) -> Option<Done> {
     match asked.ask.kind {
         AskKind::Approval => {
             let names: Vec<&str> = with(OperatorAction::Approve).map(|answer| answer.by.as_str()).collect();
-            (names.len() >= asked.ask.quorum as usize).then(|| Done::Succeeded {
-                output: json!(names),
-                status: None,
-                by: Some(names.join(", ")),
-            })
+            (names.len() >= asked.ask.quorum as usize).then(|| Done::decided(json!(names), &names.join(", ")))
         }
-        AskKind::Choice => with(OperatorAction::Choose).next().map(|answer| Done::Succeeded {
-            output: json!(answer.value),
-            status: None,
-            by: Some(answer.by.clone()),
-        }),
+        AskKind::Choice => {
+            with(OperatorAction::Choose).next().map(|answer| Done::decided(json!(answer.value), &answer.by))
+        }
         AskKind::Manual | AskKind::Acknowledgement => {
-            with(OperatorAction::Ack).next().map(|answer| Done::Succeeded {
-                output: match &answer.file {
-                    Some(file) => json!(file),
-                    None => json!(answer.note),
-                },
-                status: None,
-                by: Some(answer.by.clone()),
+            with(OperatorAction::Ack).next().map(|answer| match &answer.file {
+                Some(file) => Done::decided(json!(file), &answer.by),
+                None => Done::decided(json!(answer.note), &answer.by),
             })
         }
     }

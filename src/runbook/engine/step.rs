@@ -13,7 +13,7 @@ use crate::runbook::engine::scope::Scope;
 use crate::runbook::engine::{Engine, Flow, is_composite};
 use crate::runbook::error::RunbookError;
 use crate::runbook::model::{Action, Drill, OnFailure, Step};
-use crate::runbook::record::{Answer, Mode, OperatorAction, Record, Skip, StepEnd};
+use crate::runbook::record::{Answer, Ended, Mode, OperatorAction, Record, Skip, StepEnd};
 use crate::runbook::shortfall::Shortfall;
 use crate::runbook::state::{Progress, StepState};
 
@@ -66,21 +66,12 @@ impl Engine<'_> {
             match self.is_due(scope, step) {
                 Due::Yes => {}
                 Due::No(skip, why) => {
-                    let (step, end, output) = (path, StepEnd::Skipped, Value::Null);
-                    let (error, skip) = (Some(why), Some(skip));
-                    self.log.write(Record::Ended {
-                        step,
-                        end,
-                        output,
-                        status: None,
-                        error,
-                        by: None,
-                        skip,
-                    })?;
+                    let ended = Ended { skip: Some(skip), ..Ended::new(&path, StepEnd::Skipped, Some(why)) };
+                    self.log.write(Record::Ended(ended))?;
                     return Ok(Flow::On);
                 }
                 Due::Unclear(why) => {
-                    self.end(&path, StepEnd::Failed, Some(why.clone()))?;
+                    self.log.write(Record::Ended(Ended::new(&path, StepEnd::Failed, Some(why.clone()))))?;
                     return self.failed(scope, step, &path, why);
                 }
             }
@@ -111,8 +102,8 @@ impl Engine<'_> {
                     let missing =
                         Shortfall::of(step.action.kind(), status, &output).and_then(Shortfall::missing);
                     let error = unknown.and_then(Value::as_str).map(str::to_owned).or(missing);
-                    let (step, end) = (path.to_owned(), StepEnd::Done);
-                    self.log.write(Record::Ended { step, end, output, status, error, by, skip: None })?;
+                    let ended = Ended { output, status, by, ..Ended::new(path, StepEnd::Done, error) };
+                    self.log.write(Record::Ended(ended))?;
                     return Ok(Flow::On);
                 }
                 Done::Failed { error, status, by, may_retry } => (error, status, by, may_retry),
@@ -126,15 +117,8 @@ impl Engine<'_> {
                 }
                 continue;
             }
-            self.log.write(Record::Ended {
-                step: path.to_owned(),
-                end: StepEnd::Failed,
-                output: Value::Null,
-                status,
-                error: Some(error.clone()),
-                by,
-                skip: None,
-            })?;
+            let ended = Ended { status, by, ..Ended::new(path, StepEnd::Failed, Some(error.clone())) };
+            self.log.write(Record::Ended(ended))?;
             return self.failed(scope, step, path, error);
         }
     }
@@ -184,31 +168,12 @@ impl Engine<'_> {
         }
     }
 
-    fn end(&self, path: &str, end: StepEnd, error: Option<String>) -> Result<(), RunbookError> {
-        let step = path.to_owned();
-        self.log.write(Record::Ended {
-            step,
-            end,
-            output: Value::Null,
-            status: None,
-            error,
-            by: None,
-            skip: None,
-        })
-    }
-
     /// Marks a step as done, on the word of a person or its check. A person may supply the output.
     fn mark_done(&self, path: &str, how: &str, told: Option<&Answer>) -> Result<Flow, RunbookError> {
         self.log.write(Record::Settled { step: path.to_owned(), done: true, how: how.to_owned() })?;
-        self.log.write(Record::Ended {
-            step: path.to_owned(),
-            end: StepEnd::Done,
-            output: told.and_then(|told| told.value.clone()).map_or(Value::Null, Value::from),
-            status: None,
-            error: None,
-            by: Some(told.map_or(how, |told| told.by.as_str()).to_owned()),
-            skip: None,
-        })?;
+        let output = told.and_then(|told| told.value.clone()).map_or(Value::Null, Value::from);
+        let by = Some(told.map_or(how, |told| told.by.as_str()).to_owned());
+        self.log.write(Record::Ended(Ended { output, by, ..Ended::new(path, StepEnd::Done, None) }))?;
         Ok(Flow::On)
     }
 

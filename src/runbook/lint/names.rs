@@ -182,22 +182,15 @@ impl Known<'_> {
 
 pub fn programs(step: &Step) -> Vec<&Program> {
     let mut programs = Vec::new();
-    match &step.action {
-        Action::Command(command) => programs.push(&command.program),
-        Action::Check(condition) | Action::Wait(Wait::Until { condition, .. }) => {
-            programs.extend(of(condition))
+    if let Action::Command(command) = &step.action {
+        programs.push(&command.program);
+    }
+    for condition in conditions(step) {
+        if let Condition::Program(program) = condition {
+            programs.push(program.as_ref());
         }
-        _ => {}
     }
-    programs.extend(step.check.as_ref().and_then(of));
     programs
-}
-
-fn of(condition: &Condition) -> Option<&Program> {
-    match condition {
-        Condition::Program(program) => Some(program.as_ref()),
-        _ => None,
-    }
 }
 
 fn calls(step: &Step) -> Vec<&HttpCall> {
@@ -239,7 +232,7 @@ pub fn settings(step: &Step) -> Vec<&Named<Setting>> {
 
 /// Every template and condition of a step, excluding its children.
 fn sources(step: &Step) -> Vec<Source<'_>> {
-    let mut templates: Vec<&Template> = Vec::new();
+    let mut templates = Vec::from_iter(&step.repository);
     match &step.action {
         Action::Notify(notify) => {
             templates.extend(notify.to.iter().chain([&notify.message]));
@@ -248,22 +241,20 @@ fn sources(step: &Step) -> Vec<Source<'_>> {
         Action::Manual(manual) => templates.push(&manual.instruction),
         Action::Choice(choice) => templates.push(&choice.question),
         Action::Backup(backup) => {
-            templates.extend(backup.jobs.iter().chain(&backup.tags).chain(&backup.repository));
+            templates.extend(backup.jobs.iter().chain(&backup.tags));
         }
         Action::Rescue(rescue) => {
-            let optional = rescue.before.iter().chain(&rescue.repository);
-            templates.extend(rescue.names.iter().chain(optional).chain([&rescue.target]));
+            templates.extend(rescue.names.iter().chain(&rescue.before).chain([&rescue.target]));
         }
-        Action::Recover(recover) => templates.extend(recover.as_of.iter().chain(&recover.repository)),
-        Action::Drill(drill) => templates.extend(drill.names.iter().chain(&drill.repository)),
+        Action::Recover(recover) => templates.extend(&recover.as_of),
+        Action::Drill(drill) => templates.extend(&drill.names),
         Action::Database(database) => {
-            let optional =
-                database.dump.iter().chain(&database.to).chain(&database.at).chain(&database.repository);
+            let optional = database.dump.iter().chain(&database.to).chain(&database.at);
             templates.extend(optional.chain(&database.only).chain([&database.snapshot]));
             templates.extend(database.rename.iter().chain(&database.tables));
         }
         Action::Restore(restore) => {
-            let optional = restore.path.iter().chain(&restore.target).chain(&restore.repository);
+            let optional = restore.path.iter().chain(&restore.target);
             templates.extend(optional.chain([&restore.snapshot]));
         }
         Action::Plan(plan) => templates.extend(plan.arguments.iter().chain([&plan.file])),

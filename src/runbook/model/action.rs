@@ -55,19 +55,6 @@ impl Action {
         }
     }
 
-    /// The repository that the step specifies for its lifeboat command, if any.
-    pub fn repository(&self) -> Option<&Template> {
-        match self {
-            Action::Backup(Backup { repository, .. })
-            | Action::Restore(Restore { repository, .. })
-            | Action::Rescue(Rescue { repository, .. })
-            | Action::Recover(Recover { repository, .. })
-            | Action::Drill(Rehearsal { repository, .. })
-            | Action::Database(Database { repository, .. }) => repository.as_ref(),
-            _ => None,
-        }
-    }
-
     /// Whether the action is safe to repeat by default. The outbox deduplicates messages; `restore`, `rescue`
     /// and `plan` resume an interrupted run; a second backup just adds a snapshot.
     pub fn is_idempotent(&self) -> bool {
@@ -258,8 +245,6 @@ pub struct Backup {
     /// Names of configured jobs.
     pub jobs: Vec<Template>,
     pub tags: Vec<Template>,
-    /// Overrides the run's repository.
-    pub repository: Option<Template>,
 }
 
 #[derive(Clone, Debug)]
@@ -275,16 +260,12 @@ pub struct Restore {
     pub delete: bool,
     /// Trust snapshots whose key has been removed.
     pub trusted: bool,
-    /// Overrides the run's repository.
-    pub repository: Option<Template>,
 }
 
 #[derive(Clone, Debug)]
 pub struct Recover {
     /// What was forgotten until this time stays so.
     pub as_of: Option<Template>,
-    /// Overrides the run's repository.
-    pub repository: Option<Template>,
 }
 
 #[derive(Clone, Debug)]
@@ -297,16 +278,12 @@ pub struct Rescue {
     pub target: Template,
     /// Trust snapshots whose key has been removed.
     pub trusted: bool,
-    /// Overrides the run's repository.
-    pub repository: Option<Template>,
 }
 
 #[derive(Clone, Debug)]
 pub struct Rehearsal {
     /// Hosts, jobs, HOST/JOB or plan files; every job if empty.
     pub names: Vec<Template>,
-    /// Overrides the run's repository.
-    pub repository: Option<Template>,
 }
 
 #[derive(Clone, Debug)]
@@ -330,8 +307,6 @@ pub struct Database {
     pub trusted: bool,
     /// Find the snapshot and its dump, but load nothing.
     pub dry_run: bool,
-    /// Overrides the run's repository.
-    pub repository: Option<Template>,
 }
 
 #[derive(Clone, Debug)]

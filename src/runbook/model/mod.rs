@@ -120,6 +120,8 @@ pub struct Step {
     pub title: String,
     pub phase: Phase,
     pub action: Action,
+    /// Overrides the run's repository, for an action that is a command of Lifeboat.
+    pub repository: Option<Template>,
     /// Steps that must be done before this one.
     pub needs: Vec<Named<()>>,
     /// The condition for running the step; `None` if it always runs.

@@ -56,6 +56,7 @@ fn step(mut table: Table<'_, '_>, phase: Phase, depth: u32, mistakes: Mistakes<'
         idempotent: table.bool("idempotent"),
         check,
         drill: drill(&table),
+        repository: table.template("repository"),
         action: action(&kind, &table, phase, depth, mistakes)?,
         id: id.name,
         span: id.span,
@@ -91,24 +92,16 @@ fn action(
             asking: asking(table),
         }),
         "choice" => choice(table, mistakes),
-        "backup" => Action::Backup(Backup {
-            jobs: table.templates("jobs"),
-            tags: table.templates("tags"),
-            repository: table.template("repository"),
-        }),
+        "backup" => Action::Backup(Backup { jobs: table.templates("jobs"), tags: table.templates("tags") }),
         "restore" => restore(table, mistakes),
         "rescue" => Action::Rescue(Rescue {
             names: table.templates("names"),
             before: table.template("before"),
             target: text("target"),
             trusted: table.bool("trusted").unwrap_or(false),
-            repository: table.template("repository"),
         }),
-        "recover" => Action::Recover(Recover {
-            as_of: table.template("as_of"),
-            repository: table.template("repository"),
-        }),
-        "drill" => rehearsal(table),
+        "recover" => Action::Recover(Recover { as_of: table.template("as_of") }),
+        "drill" => Action::Drill(Rehearsal { names: table.templates("names") }),
         "database" => Action::Database(Database {
             snapshot: table.template("snapshot").unwrap_or_else(|| Template::of("latest")),
             dump: table.template("dump"),
@@ -121,7 +114,6 @@ fn action(
             replace: table.bool("replace").unwrap_or(false),
             trusted: table.bool("trusted").unwrap_or(false),
             dry_run: table.bool("dry_run").unwrap_or(false),
-            repository: table.template("repository"),
         }),
         "plan" => Action::Plan(Plan {
             file: text("file"),
@@ -193,10 +185,6 @@ fn choice(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Action {
     Action::Choice(Choice { question: table.template("question").unwrap_or_default(), options, asking })
 }
 
-fn rehearsal(table: &Table<'_, '_>) -> Action {
-    Action::Drill(Rehearsal { names: table.templates("names"), repository: table.template("repository") })
-}
-
 fn restore(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Action {
     let target = table.template("target");
     if target.is_some() == table.bool("in_place").unwrap_or(false) {
@@ -210,7 +198,6 @@ fn restore(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Action {
         verify: table.bool("verify").unwrap_or(true),
         delete: table.bool("delete").unwrap_or(false),
         trusted: table.bool("trusted").unwrap_or(false),
-        repository: table.template("repository"),
     })
 }
 

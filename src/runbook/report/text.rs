@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::base::duration::spell;
-use crate::runbook::record::{AskKind, Entry, Record, RunEnd, StepEnd};
+use crate::runbook::record::{AskKind, Ended, Entry, Record, RunEnd, StepEnd};
 use crate::runbook::report::{Report, StepReport};
 use crate::text::figure::{self, Card, Gauge, Tone};
 use crate::text::format::{seconds, utc};
@@ -55,7 +55,7 @@ pub fn line(entry: &Entry) -> String {
         Record::Settled { step, done, how } => {
             format!("{step}: {} ({how})", if *done { "it was done" } else { "it is repeated" })
         }
-        Record::Ended { step, end, error, by, .. } => {
+        Record::Ended(Ended { step, end, error, by, .. }) => {
             let by = by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
             match end {
                 StepEnd::Done if error.is_some() => format!("{step}: NOT all done{}", because(error)),

@@ -16,10 +16,10 @@ use crate::app::output::Output;
 use crate::base::time::{Clock as _, Timestamp};
 use crate::recovery::services::commands_for;
 use crate::runbook::answer::{find_step, judge, leave};
-use crate::runbook::record::{Answer, Ask, Entry, OperatorAction, Record};
+use crate::runbook::record::{Answer, Entry, OperatorAction, Record};
 use crate::runbook::report::line;
 use crate::runbook::runs::Runs;
-use crate::runbook::services::{OpenQuestion, Watcher};
+use crate::runbook::services::Watcher;
 use crate::runbook::state::{Progress, RunState, between};
 use crate::sys::clock::SystemClock;
 use crate::sys::status_line::{self, StatusLine};
@@ -158,21 +158,10 @@ pub fn waiting_lines(state: &RunState) -> Vec<String> {
         if !given.is_empty() {
             lines.push(format!("  {} of {} so far: {}", given.len(), asked.ask.quorum, given.join(", ")));
         }
-        let commands = commands_for(&asks(run, path, &asked.ask));
+        let commands = commands_for(run, path, &asked.ask);
         lines.extend(commands.iter().map(|command| format!("  lifeboat runbook {command}")));
     }
     lines
-}
-
-fn asks(run: &str, step: &str, ask: &Ask) -> OpenQuestion {
-    OpenQuestion {
-        run: run.to_owned(),
-        step: step.to_owned(),
-        kind: ask.kind,
-        options: ask.options.clone(),
-        evidence: ask.evidence,
-        within_seconds: None,
-    }
 }
 
 /// Formats the elapsed time in whole seconds, because fractions would flicker.
@@ -207,7 +196,7 @@ impl Watcher for View {
         if let Record::Asked { step, ask } = &entry.record
             && self.bar.is_none()
         {
-            for command in commands_for(&asks(&state.header.run, step, ask)) {
+            for command in commands_for(&state.header.run, step, ask) {
                 self.say(&format!("  answer from any terminal: lifeboat runbook {command}"));
             }
         }
