@@ -190,44 +190,19 @@ fn busy(runbook: &str, present: &Claim) -> RunbookError {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
 
     use super::{Claim, Standing};
     use crate::base::limits::RECORD_MAX_BYTES;
     use crate::base::role::Role;
-    use crate::base::time::Timestamp;
-    use crate::repo::config::{ChunkerSpec, Config};
-    use crate::repo::keys::keyring::Keyring;
-    use crate::repo::keys::slots::NewSlot;
+
     use crate::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX};
     use crate::runbook::error::RunbookError;
     use crate::runbook::evidence::Archive;
-    use crate::runbook::memory::MemoryStore;
-    use crate::store::client::Client;
+    use crate::runbook::fixture::{Site, TIME};
+
     use crate::store::key::Key;
 
-    const TIME: Timestamp = Timestamp { seconds: 7, nanos: 0 };
-
-    struct Fixture {
-        client: Client,
-        config: Config,
-        owner: Keyring,
-    }
-
-    fn fixture() -> Fixture {
-        let chunker = ChunkerSpec { algorithm: "mincdc".into(), parameters: Default::default() };
-        let (config, owner) = Keyring::create(chunker, "owner", Timestamp::default());
-        Fixture { client: Client::new(Arc::new(MemoryStore::new())).unwrap(), config, owner }
-    }
-
-    impl Fixture {
-        fn archive(&self, role: Role, host: &str) -> Archive {
-            let new = NewSlot { role, label: host, host, group: None, created: TIME };
-            let contents = self.owner.contents_for(&new).unwrap();
-            let keyring = Keyring::from_contents(contents, &self.config, host).unwrap();
-            Archive { client: self.client.clone(), keyring, host: host.to_owned() }
-        }
-
+    impl Site {
         /// Writes a claim under that number, whatever stands there.
         fn forge(&self, archive: &Archive, number: u64, claim: &Claim) {
             archive.put(&key(number), Audience::Everyone, TIME, claim).unwrap();
@@ -244,7 +219,7 @@ mod tests {
 
     #[test]
     fn a_writers_claim_keeps_nobody_off_whatever_its_number() {
-        let fixture = fixture();
+        let fixture = Site::new();
         let (writer, here) = (fixture.archive(Role::Writer, "web1"), fixture.archive(Role::Maintainer, "a"));
         for number in [1, 2, 99_999_999] {
             fixture.forge(&writer, number, &claim("evil", "web1"));
@@ -264,7 +239,7 @@ mod tests {
 
     #[test]
     fn what_anybody_could_put_there_is_passed_by() {
-        let fixture = fixture();
+        let fixture = Site::new();
         let here = fixture.archive(Role::Maintainer, "a");
         fixture.client.create(&key(1), "rubbish".into()).unwrap();
         let claimed = here.claim("r", &claim("r-1", "a"), false, TIME).unwrap();
@@ -274,7 +249,7 @@ mod tests {
 
     #[test]
     fn an_object_too_large_for_a_claim_keeps_nobody_off_and_hides_no_claim() {
-        let fixture = fixture();
+        let fixture = Site::new();
         let (here, there) = (fixture.archive(Role::Maintainer, "a"), fixture.archive(Role::Maintainer, "b"));
         let huge = || bytes::Bytes::from(vec![0u8; RECORD_MAX_BYTES as usize + 1]);
         fixture.client.create(&key(1), huge()).unwrap();
@@ -289,7 +264,7 @@ mod tests {
 
     #[test]
     fn a_claim_beneath_many_that_do_not_count_is_found_and_those_are_told_of_in_few_words() {
-        let fixture = fixture();
+        let fixture = Site::new();
         let here = fixture.archive(Role::Maintainer, "a");
         here.claim("r", &claim("r-1", "a"), false, TIME).unwrap();
         for number in 2..=60 {
@@ -302,7 +277,7 @@ mod tests {
 
     #[test]
     fn a_maintainers_claim_far_beyond_the_others_does_not_count_and_a_lost_one_hides_none() {
-        let fixture = fixture();
+        let fixture = Site::new();
         let here = fixture.archive(Role::Maintainer, "a");
         fixture.forge(&here, 99_999_999, &claim("evil", "b"));
         assert_eq!(here.claim("r", &claim("r-1", "a"), false, TIME).unwrap().ignored.len(), 1);
@@ -315,7 +290,7 @@ mod tests {
 
     #[test]
     fn a_claim_that_counts_is_passed_over_only_on_demand_and_that_is_told() {
-        let fixture = fixture();
+        let fixture = Site::new();
         let (here, there) = (fixture.archive(Role::Maintainer, "a"), fixture.archive(Role::Maintainer, "b"));
         here.claim("r", &claim("r-1", "a"), false, TIME).unwrap();
         assert!(there.claim("r", &claim("r-1", "b"), false, TIME).is_err());

@@ -263,41 +263,31 @@ impl JournalSync {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
 
     use super::{Archive, JournalSync, Part};
     use crate::base::limits::RECORD_MAX_BYTES;
     use crate::base::role::Role;
-    use crate::base::time::Timestamp;
-    use crate::repo::config::{ChunkerSpec, Config};
-    use crate::repo::keys::keyring::Keyring;
-    use crate::repo::keys::slots::NewSlot;
+
     use crate::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError};
     use crate::runbook::claims::Claim;
-    use crate::runbook::memory::MemoryStore;
-    use crate::runbook::record::{Answer, Header, Mode, OperatorAction, Record, SCHEMA};
+    use crate::runbook::fixture::{Site, TIME};
+
+    use crate::runbook::record::{Answer, Header, OperatorAction, Record, SCHEMA};
     use crate::runbook::runs::Runs;
-    use crate::store::client::Client;
+
     use crate::store::key::Key;
     use crate::sys::journal::Journal;
-
-    const TIME: Timestamp = Timestamp { seconds: 7, nanos: 0 };
 
     /// A run on the machine `here`, which carries it out with a maintainer's slot.
     struct Fixture {
         _dir: tempfile::TempDir,
         runs: Runs,
         journal: Journal,
-        client: Client,
-        config: Config,
-        owner: Keyring,
+        site: Site,
     }
 
     fn fixture() -> Fixture {
         let dir = tempfile::tempdir().unwrap();
-        let chunker = ChunkerSpec { algorithm: "mincdc".into(), parameters: Default::default() };
-        let (config, owner) = Keyring::create(chunker, "owner", Timestamp::default());
-        let client = Client::new(Arc::new(MemoryStore::new())).unwrap();
         let runs = Runs::of(&dir.path().join("state"));
         let header = Header {
             schema: SCHEMA.into(),
@@ -309,20 +299,13 @@ mod tests {
             ..Header::default()
         };
         let (journal, _) = runs.begin(header, TIME).unwrap();
-        Fixture { _dir: dir, runs, journal, client, config, owner }
+        Fixture { _dir: dir, runs, journal, site: Site::new() }
     }
 
     impl Fixture {
-        fn archive(&self, role: Role, host: &str) -> Archive {
-            let new = NewSlot { role, label: host, host, group: None, created: TIME };
-            let contents = self.owner.contents_for(&new).unwrap();
-            let keyring = Keyring::from_contents(contents, &self.config, host).unwrap();
-            Archive { client: self.client.clone(), keyring, host: host.to_owned() }
-        }
-
         /// One that takes the repository for empty, as after an answer that was lost.
         fn journal_sync(&self) -> JournalSync {
-            let archive = self.archive(Role::Maintainer, "here");
+            let archive = self.site.archive(Role::Maintainer, "here");
             let mut journal_sync =
                 JournalSync::new(archive, "r-1", &self.runs.journal("r-1"), &self.runs.inbox("r-1"));
             journal_sync.copied = Some(0);
@@ -355,18 +338,18 @@ mod tests {
     #[test]
     fn a_part_that_arrived_though_its_answer_was_lost_is_our_own() {
         let mut fixture = fixture();
-        fixture.put(&fixture.archive(Role::Maintainer, "here"), 0, fixture.lines());
+        fixture.put(&fixture.site.archive(Role::Maintainer, "here"), 0, fixture.lines());
         fixture.go_on();
         assert_eq!(fixture.journal_sync().copy(TIME).unwrap(), 2);
-        let archive = fixture.archive(Role::Maintainer, "here");
+        let archive = fixture.site.archive(Role::Maintainer, "here");
         assert_eq!(archive.fetch_journal("r-1").unwrap().lines, fixture.own());
     }
 
     #[test]
     fn a_writer_neither_ends_a_run_nor_gives_it_lines() {
         let mut fixture = fixture();
-        let writer = fixture.archive(Role::Writer, "web1");
-        let maintainer = fixture.archive(Role::Maintainer, "here");
+        let writer = fixture.site.archive(Role::Writer, "web1");
+        let maintainer = fixture.site.archive(Role::Maintainer, "here");
         fixture.put(&writer, 0, vec!["{}".into()]);
         let error = fixture.journal_sync().copy(TIME).unwrap_err();
         assert!(matches!(error, EvidenceError::Signer { .. }), "{error}");
@@ -374,10 +357,10 @@ mod tests {
         assert!(matches!(error, EvidenceError::NotFound { .. }), "{error}");
 
         fixture = self::fixture();
-        let (writer, mut journal_sync) = (fixture.archive(Role::Writer, "web1"), fixture.journal_sync());
+        let (writer, mut journal_sync) = (fixture.site.archive(Role::Writer, "web1"), fixture.journal_sync());
         journal_sync.copy(TIME).unwrap();
         fixture.put(&writer, 1, vec!["{}".into()]);
-        let read = fixture.archive(Role::Maintainer, "here").fetch_journal("r-1").unwrap();
+        let read = fixture.site.archive(Role::Maintainer, "here").fetch_journal("r-1").unwrap();
         assert_eq!((read.lines, read.signer.role), (fixture.own(), Role::Maintainer));
         assert!(read.ignored[0].contains("only a maintainer"), "{:?}", read.ignored);
         fixture.go_on();
@@ -389,17 +372,17 @@ mod tests {
     #[test]
     fn rubbish_hides_no_journal_and_is_told_of_and_a_lost_part_is_found() {
         let mut fixture = fixture();
-        let archive = fixture.archive(Role::Maintainer, "there");
+        let archive = fixture.site.archive(Role::Maintainer, "there");
         let mut journal_sync = fixture.journal_sync();
         journal_sync.copy(TIME).unwrap();
         fixture.go_on();
         journal_sync.copy(TIME).unwrap();
-        fixture.client.create(&key("journal-99999999"), "rubbish".into()).unwrap();
+        fixture.site.client.create(&key("journal-99999999"), "rubbish".into()).unwrap();
         let read = archive.fetch_journal("r-1").unwrap();
         assert_eq!((read.lines, read.ignored.len()), (fixture.own(), 1));
         assert!(read.ignored[0].contains("journal-99999999 is not valid evidence"), "{:?}", read.ignored);
-        fixture.client.finish(fixture.client.store().delete(&key("journal-00000000"))).unwrap();
-        fixture.client.create(&key("journal-00000000"), "rubbish".into()).unwrap();
+        fixture.site.client.finish(fixture.site.client.store().delete(&key("journal-00000000"))).unwrap();
+        fixture.site.client.create(&key("journal-00000000"), "rubbish".into()).unwrap();
         let error = archive.fetch_journal("r-1").unwrap_err();
         assert!(error.to_string().contains("line 1 of the run is missing"), "{error}");
     }
@@ -407,11 +390,11 @@ mod tests {
     #[test]
     fn an_answer_that_cannot_be_read_keeps_no_other_off() {
         let fixture = fixture();
-        let writer = fixture.archive(Role::Writer, "web1");
+        let writer = fixture.site.archive(Role::Writer, "web1");
         let huge = vec![0u8; RECORD_MAX_BYTES as usize + 1];
-        fixture.client.create(&key("answer-0000000000000000"), huge.into()).unwrap();
+        fixture.site.client.create(&key("answer-0000000000000000"), huge.into()).unwrap();
         // What only a keeper may read is an error that stays, to a writer.
-        let keeper = fixture.archive(Role::Maintainer, "m");
+        let keeper = fixture.site.archive(Role::Maintainer, "m");
         keeper.put(&key("answer-0000000000000001"), Audience::Keepers, TIME, &"x").unwrap();
         let answer = Answer::new("a", OperatorAction::Ack, "ann", "command", TIME);
         writer.answer("r-1", &answer).unwrap();
@@ -426,7 +409,7 @@ mod tests {
     #[test]
     fn a_run_is_taken_over_by_a_maintainer_elsewhere_who_goes_on_in_another_way() {
         let fixture = fixture();
-        let there = fixture.archive(Role::Maintainer, "there");
+        let there = fixture.site.archive(Role::Maintainer, "there");
         let mut lines = fixture.lines();
         lines.push("another".into());
         fixture.put(&there, 0, lines);
@@ -441,7 +424,7 @@ mod tests {
     #[test]
     fn lines_that_this_host_lost_are_no_take_over_unless_another_machine_claims_the_run() {
         let fixture = fixture();
-        let archive = fixture.archive(Role::Maintainer, "here");
+        let archive = fixture.site.archive(Role::Maintainer, "here");
         fixture.put(&archive, 0, vec!["lost".into()]);
         let claim = |host: &str| Claim {
             run: "r-1".into(),
@@ -461,7 +444,7 @@ mod tests {
     #[test]
     fn an_answer_whose_id_is_not_that_of_its_key_is_not_brought() {
         let fixture = fixture();
-        let writer = fixture.archive(Role::Writer, "web1");
+        let writer = fixture.site.archive(Role::Writer, "web1");
         let mut answer = Answer::new("a", OperatorAction::Ack, "ann", "command", TIME);
         for (name, id) in [("answer-1", "../evil"), ("answer-2", "another"), ("answer-a.b", "a.b")] {
             answer.id = id.into();

@@ -239,25 +239,18 @@ pub fn fetch(
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
-    use std::sync::Arc;
 
     use super::{store, unknown};
-    use crate::base::time::Timestamp;
-    use crate::repo::config::ChunkerSpec;
-    use crate::repo::keys::keyring::Keyring;
-    use crate::runbook::memory::MemoryStore;
-    use crate::store::client::Client;
+
+    use crate::runbook::fixture::{Site, TIME};
 
     #[test]
     fn a_text_is_known_that_is_here_or_was_ever_published_and_no_other() {
-        let time = Timestamp::default();
-        let chunker = ChunkerSpec { algorithm: "mincdc".into(), parameters: Default::default() };
-        let (_, owner) = Keyring::create(chunker, "owner", time);
-        let client = Client::new(Arc::new(MemoryStore::new())).unwrap();
+        let Site { client, owner, .. } = Site::new();
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("here.toml"), "mine").unwrap();
         for text in ["first", "second"] {
-            store(&client, &owner, "any", "there", text, time).unwrap();
+            store(&client, &owner, "any", "there", text, TIME).unwrap();
         }
         for (name, text, is_known) in [
             ("here", "mine", true),

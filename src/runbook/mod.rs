@@ -30,5 +30,7 @@ pub mod state;
 pub mod templates;
 
 #[cfg(test)]
+mod fixture;
+#[cfg(test)]
 #[path = "../engine/store/tests/memory.rs"]
 pub mod memory;

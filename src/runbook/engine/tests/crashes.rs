@@ -1,6 +1,21 @@
 //! Runs that are cut off: who may go on, steps in doubt, and what is still running.
 
+use std::process::{Child, Command};
+
 use super::*;
+use crate::runbook::engine::program::{RUN_VARIABLE, STEP_VARIABLE, survivors};
+
+/// Leaves the journal as a crash during the command `step` does.
+fn crash_in(world: &World, run: &str, step: &str) {
+    let (kind, phase) = ("command".into(), "activation".into());
+    let intent =
+        Record::Intent { step: step.into(), kind, title: step.into(), phase, attempt: 1, what: vec![] };
+    world.resume(run).0.append(SystemClock.now(), &intent).unwrap();
+}
+
+fn survivor(run: &str, step: &str) -> Child {
+    Command::new("sleep").arg("1000").env(RUN_VARIABLE, run).env(STEP_VARIABLE, step).spawn().unwrap()
+}
 
 #[test]
 fn a_run_is_carried_out_by_one_process_and_not_after_its_end() {
@@ -34,17 +49,7 @@ fn a_step_in_doubt_is_checked_repeated_or_asked_about() {
     ] {
         let world = World::new();
         let run = world.begin(&mark("a", more), Mode::Live, &[]);
-        let (mut journal, _) = world.resume(&run);
-        let intent = Record::Intent {
-            step: "a".into(),
-            kind: "command".into(),
-            title: "a".into(),
-            phase: "activation".into(),
-            attempt: 1,
-            what: Vec::new(),
-        };
-        journal.append(SystemClock.now(), &intent).unwrap();
-        drop(journal);
+        crash_in(&world, &run, "a");
         // It was done, and nobody saw it.
         std::fs::write(world.path("effects"), "a\n").unwrap();
         let (reached, state) = world.again();
@@ -62,23 +67,8 @@ fn a_step_that_still_runs_is_not_begun_beside_itself_though_its_check_says_that_
     let world = World::new();
     let body = mark("lasting", "timeout = \"1s\"\ncheck = { file = \"DIR/nothing\" }");
     let run = world.begin(&body, Mode::Live, &[]);
-    let (mut journal, _) = world.resume(&run);
-    let intent = Record::Intent {
-        step: "lasting".into(),
-        kind: "command".into(),
-        title: "lasting".into(),
-        phase: "activation".into(),
-        attempt: 1,
-        what: Vec::new(),
-    };
-    journal.append(SystemClock.now(), &intent).unwrap();
-    drop(journal);
-    let mut child = std::process::Command::new("sleep")
-        .arg("1000")
-        .env(crate::runbook::engine::program::RUN_VARIABLE, &run)
-        .env(crate::runbook::engine::program::STEP_VARIABLE, "lasting")
-        .spawn()
-        .unwrap();
+    crash_in(&world, &run, "lasting");
+    let mut child = survivor(&run, "lasting");
     let (reached, state) = world.again();
     child.kill().unwrap();
     child.wait().unwrap();
@@ -139,15 +129,9 @@ fn a_crash_after_any_record_repeats_nothing_that_was_done() {
 
 #[test]
 fn what_a_step_left_running_is_waited_for_before_it_is_judged() {
-    let mut child = std::process::Command::new("sleep")
-        .arg("1000")
-        .env(crate::runbook::engine::program::RUN_VARIABLE, "r-9")
-        .env(crate::runbook::engine::program::STEP_VARIABLE, "a")
-        .spawn()
-        .unwrap();
-    assert_eq!(crate::runbook::engine::program::survivors("r-9", "a"), [child.id()]);
-    assert!(crate::runbook::engine::program::survivors("r-9", "b").is_empty());
+    let mut child = survivor("r-9", "a");
+    assert_eq!(survivors("r-9", "a"), [child.id()]);
+    assert!(survivors("r-9", "b").is_empty());
     child.kill().unwrap();
     child.wait().unwrap();
-    assert!(Path::new("/proc").exists());
 }
