@@ -16,6 +16,7 @@ use unicode_width::UnicodeWidthStr;
 use crate::app::console::{Progress, ProgressOptions, Warnings};
 use crate::base::monitor::{Event, Monitor};
 use crate::store::counters::Counters;
+use crate::sys::parallel::lock;
 use crate::sys::status_line::{StatusLine, say};
 use crate::sys::terminal;
 use crate::text::table::{Shrink, fit};
@@ -161,11 +162,6 @@ impl Monitor for ProgressLine {
 pub fn width(is_terminal: bool, columns: Option<usize>) -> Option<usize> {
     // Nothing useful fits in fewer than 20 columns.
     is_terminal.then(|| columns.filter(|columns| *columns > 0).unwrap_or(80).max(20))
-}
-
-/// Ignores poisoning: the state left by a panicking thread is still good enough to display.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Starts the thread that draws; without one, the command runs without a display.

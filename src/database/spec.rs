@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::base::hex::percent_encode_except;
 use crate::base::secret::SecretText;
 use crate::repo::snapshot::attachment::{Attachment, DIRECTORY, KIND_DATABASE, Necessity};
 use crate::repo::snapshot::engine::Engine;
@@ -148,14 +149,7 @@ pub fn file_name(name: &str) -> String {
         }
     }
     // The loop above garbles bytes over 127, so non-ASCII names are percent-encoded instead.
-    if name.is_ascii() { text } else { percent_encoded(name) }
-}
-
-fn percent_encoded(name: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"_-".contains(&byte);
-    name.bytes()
-        .map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") })
-        .collect()
+    if name.is_ascii() { text } else { percent_encode_except(name.as_bytes(), b"_-") }
 }
 
 #[cfg(test)]

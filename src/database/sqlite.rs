@@ -17,6 +17,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+use crate::base::hex::percent_encode_except;
 use crate::database::caveats;
 use crate::database::client::{Source, fault, file};
 use crate::database::driver::{Ability, Driver, Facts, Query};
@@ -153,16 +154,7 @@ pub fn torn_files(snapshot: &Snapshot) -> Vec<String> {
 /// Converts `path` to a URI that never creates the file. `-readonly` is not used, because it cannot read an
 /// idle WAL database (the log would have to be created) or a database whose last writer crashed.
 fn uri(path: &Path) -> OsString {
-    let mut uri = String::from("file:");
-    for byte in path.as_os_str().as_bytes() {
-        match byte {
-            b'/' | b'.' | b'_' | b'-' => uri.push(char::from(*byte)),
-            byte if byte.is_ascii_alphanumeric() => uri.push(char::from(*byte)),
-            byte => uri.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    uri.push_str("?mode=rw");
-    uri.into()
+    format!("file:{}?mode=rw", percent_encode_except(path.as_os_str().as_bytes(), b"/._-")).into()
 }
 
 pub struct Sqlite;

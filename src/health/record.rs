@@ -13,15 +13,13 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::base::error_kind::ErrorKind;
+use crate::base::hex::percent;
 use crate::base::time::Timestamp;
-use crate::notify::channel::percent;
 use crate::notify::event::Outcome;
 use crate::repo::remedy::Step;
 use crate::store::replicas::status::ReplicaState;
 use crate::sys::error::SysError;
-use crate::sys::file::{
-    atomic_write, create_private_dir, fitting_name, read_bounded, read_json, read_json_files, write_json,
-};
+use crate::sys::file::{fitting_name, read_bounded, read_json, read_json_files, write_json};
 use crate::sys::lock::{Lock, acquire_waiting};
 
 const RECORD_MAX_BYTES: u64 = 1 << 20;

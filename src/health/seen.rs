@@ -3,22 +3,19 @@
 //! This cache covers other hosts, as well as backups that are no longer in this machine's own records.
 
 use std::collections::{BTreeMap, HashSet};
-use std::fs;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::hex::percent;
 use crate::base::time::Timestamp;
-use crate::notify::channel::percent;
 use crate::repo::config::RepositoryId;
 use crate::repo::hosts::members::Member;
 use crate::repo::snapshot::Machine;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::host_of;
 use crate::sys::error::SysError;
-use crate::sys::file::{
-    atomic_write, create_private_dir, fitting_name, read_bounded, read_json, read_json_files, write_json,
-};
+use crate::sys::file::{fitting_name, read_json, read_json_files, write_json};
 
 const FILE_MAX_BYTES: u64 = 256 << 20;
 /// Stands for the job of a host that has none: it backs up paths by hand, or has not begun.

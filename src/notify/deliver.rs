@@ -11,8 +11,9 @@ use std::sync::PoisonError;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::base::hex::percent;
 use crate::base::time::Timestamp;
-use crate::notify::channel::{Attempt, Message, Verdict, percent};
+use crate::notify::channel::{Attempt, Message, Verdict};
 use crate::notify::disabled::{Disabled, fingerprint};
 use crate::notify::entry::{Claim, Delivery, Entry, State};
 use crate::notify::error::NotifyError;
@@ -21,6 +22,7 @@ use crate::notify::model::{Channel, Contact};
 use crate::notify::notifier::Notifier;
 use crate::notify::route::seconds;
 use crate::notify::template::words;
+use crate::sys::parallel::lock;
 use crate::sys::process;
 use crate::text::escape;
 
@@ -423,11 +425,6 @@ impl Notifier<'_> {
             delivery.state = if in_doubt { State::InDoubt } else { State::Failed };
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    // Counters and lists stay valid even if a thread panicked.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Whether the process that made a claim is still working on it.

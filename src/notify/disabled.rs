@@ -9,14 +9,13 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::hex::percent;
 use crate::base::time::Timestamp;
-use crate::notify::channel::{Secrets, percent};
+use crate::notify::channel::Secrets;
 use crate::notify::error::NotifyError;
 use crate::notify::model::{Channel, ChannelKind};
 use crate::sys::error::SysError;
-use crate::sys::file::{
-    atomic_write, create_private_dir, read_bounded, read_json, remove_if_present, sync_dir, write_json,
-};
+use crate::sys::file::{read_json, remove_if_present, sync_dir, write_json};
 
 const FILE_MAX_BYTES: u64 = 64 << 10;
 /// Domain separation for the fingerprint hash.

@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use crate::plan::artefact::{Content, Step};
 use crate::plan::error::PlanError;
+use crate::text::format::cut;
 
 pub const SCHEMA: &str = "lifeboat.plan-diff/1";
 /// Maximum characters of a value to show.
@@ -95,8 +96,5 @@ fn shown(value: &Value) -> Option<String> {
         Value::String(text) => text.clone(),
         other => other.to_string(),
     };
-    match text.char_indices().nth(SHOWN_MAX) {
-        Some((at, _)) => Some(format!("{}…", &text[..at])),
-        None => Some(text),
-    }
+    Some(cut(&text, SHOWN_MAX))
 }

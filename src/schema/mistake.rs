@@ -7,6 +7,7 @@ use std::path::Path;
 use serde::Serialize;
 
 use crate::base::password;
+use crate::text::format::cut;
 use crate::text::style::Style;
 use crate::text::{escape, format};
 
@@ -146,10 +147,6 @@ pub fn count(mistakes: &[Mistake]) -> String {
         count @ ..=MISTAKES_MAX => format::counted(count as u64, "mistake", "mistakes"),
         _ => format!("more than {MISTAKES_MAX} mistakes"),
     }
-}
-
-fn cut(text: &str, max_chars: usize) -> String {
-    text.char_indices().nth(max_chars).map_or_else(|| text.to_owned(), |(at, _)| format!("{}…", &text[..at]))
 }
 
 /// The start of the character that contains the byte `at`.

@@ -34,9 +34,19 @@ fn digit(character: u8) -> Option<u8> {
 
 /// Percent-encodes all but `/` and the unreserved characters of RFC 3986.
 pub fn percent_encode(bytes: &[u8]) -> String {
+    percent_encode_except(bytes, b"-._~/")
+}
+
+/// Percent-encodes text for one part of a URL's path or query, or for a file's name.
+pub fn percent(text: &str) -> String {
+    percent_encode_except(text.as_bytes(), b"-._~")
+}
+
+/// Percent-encodes all but letters, digits and `kept`.
+pub fn percent_encode_except(bytes: &[u8], kept: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for byte in bytes {
-        if byte.is_ascii_alphanumeric() || b"-._~/".contains(byte) {
+        if byte.is_ascii_alphanumeric() || kept.contains(byte) {
             text.push(char::from(*byte));
         } else {
             text.push_str(&format!("%{byte:02X}"));

@@ -98,6 +98,11 @@ pub fn rfc3339(time: Timestamp) -> String {
     }
 }
 
+/// The first `max_chars` characters of `text`, and an ellipsis if there are more.
+pub fn cut(text: &str, max_chars: usize) -> String {
+    text.char_indices().nth(max_chars).map_or_else(|| text.to_owned(), |(at, _)| format!("{}…", &text[..at]))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,10 +5,9 @@
 
 use serde_json::json;
 
+use crate::base::hex::percent;
 use crate::notify::channel::chat::text_at;
-use crate::notify::channel::{
-    Attempt, Message, Verdict, cut_chars, json as json_body, judge, percent, response_text,
-};
+use crate::notify::channel::{Attempt, Message, Verdict, cut_chars, json as json_body, judge, response_text};
 use crate::notify::event::{Action, Severity};
 use crate::notify::model::SecretSource;
 use crate::sys::http::HttpRequest;

@@ -2,8 +2,9 @@
 //!
 //! Twilio does not deduplicate, so a message that may have been sent is not retried automatically.
 
+use crate::base::hex::percent;
 use crate::notify::channel::chat::text_at;
-use crate::notify::channel::{Attempt, Message, Verdict, basic, cut_chars, judge, percent};
+use crate::notify::channel::{Attempt, Message, Verdict, basic, cut_chars, judge};
 use crate::notify::model::ChannelKind;
 use crate::sys::http::HttpRequest;
 

@@ -215,13 +215,7 @@ fn local(state_dir: &Path, own: &RunRecord, finding: &mut Finding) -> Option<Vec
     };
     // The journal of an unfinished run may have more lines than when its record was written.
     let lines = if is_open { up_to(&bytes, &own.journal) } else { &bytes };
-    match journal::verify(lines, &path.display().to_string()) {
-        Ok(contents) => {
-            finding.lines = contents.records.len() as u64;
-            finding.faults.extend(compare(&contents, own, "here"));
-        }
-        Err(error) => finding.faults.push(chain(&error)),
-    }
+    compare_journal(lines, &path.display().to_string(), (own, "here"), finding);
     Some(lines.to_vec())
 }
 
@@ -239,19 +233,20 @@ fn remote(found: &Verified<Proof>, finding: &mut Finding) -> Vec<u8> {
     finding.signer = Some(found.signer.label.clone());
     finding.host = Some(found.record.host.clone());
     finding.time = Some(found.record.time);
-    let mut bytes: Vec<u8> = Vec::new();
-    for line in journal {
-        bytes.extend_from_slice(line.as_bytes());
-        bytes.push(b'\n');
-    }
-    match journal::verify(&bytes, &found.record.key) {
+    let bytes = Vec::from_iter(journal.iter().flat_map(|line| line.bytes().chain([b'\n'])));
+    compare_journal(&bytes, &found.record.key, (record, "in the repository"), finding);
+    bytes
+}
+
+/// Verifies the journal `name`, and holds it against the record from the same place.
+fn compare_journal(lines: &[u8], name: &str, (record, place): (&RunRecord, &str), finding: &mut Finding) {
+    match journal::verify(lines, name) {
         Ok(contents) => {
             finding.lines = contents.records.len() as u64;
-            finding.faults.extend(compare(&contents, record, "in the repository"));
+            finding.faults.extend(compare(&contents, record, place));
         }
         Err(error) => finding.faults.push(chain(&error)),
     }
-    bytes
 }
 
 /// Lists the discrepancies between `record` and the journal's `contents`.

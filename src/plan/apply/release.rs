@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 
 use crate::plan::apply::commands::Runner;
 use crate::plan::apply::schedule::{Progress, is_volatile};
-use crate::plan::apply::shared::{Shared, lock};
+use crate::plan::apply::shared::Shared;
 use crate::plan::artefact::Work;
 use crate::plan::error::StepError;
 use crate::sys::disk;
+use crate::sys::parallel::lock;
 use crate::system::action::CommandLine;
 
 /// How long to wait for a detach to take effect, as another program may still be reading the image.

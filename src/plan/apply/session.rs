@@ -15,7 +15,7 @@ use crate::plan::apply::log::{self, Completion, Known, Line, Past};
 use crate::plan::apply::record::directory;
 use crate::plan::apply::record::{Outcome, RunRecord, SCHEMA, StepRecord, StepState};
 use crate::plan::apply::schedule::{Progress, Schedule, is_done, is_volatile};
-use crate::plan::apply::shared::{Shared, lock};
+use crate::plan::apply::shared::Shared;
 use crate::plan::apply::{admit, choose, keep, release, warmth};
 use crate::plan::artefact::{RootFound, Step, Work};
 use crate::plan::changes;
@@ -30,6 +30,7 @@ use crate::sys::error::SysError;
 use crate::sys::file::create_private_dir;
 use crate::sys::journal::Journal;
 use crate::sys::lock::{Lock, LockError};
+use crate::sys::parallel::lock;
 use crate::sys::process;
 use crate::system::action::{Bindings, Operation};
 

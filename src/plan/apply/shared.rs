@@ -1,7 +1,7 @@
 //! The state that all steps of a run share.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use crate::plan::apply::context::Context;
 use crate::plan::apply::log::{self, Line};
@@ -9,6 +9,7 @@ use crate::plan::disks::BegunDisk;
 use crate::plan::error::PlanError;
 use crate::plan::sandbox::Confinement;
 use crate::sys::journal::Journal;
+use crate::sys::parallel::lock;
 use crate::system::action::{Bindings, CommandLine, Unbound};
 
 /// State and services that all steps of a run share.
@@ -40,9 +41,4 @@ impl Shared<'_> {
     pub fn bound(&self, command: &CommandLine) -> Result<CommandLine, Unbound> {
         lock(&self.bindings).command(command)
     }
-}
-
-/// Locks `mutex`. The values stay valid even if a thread panicked.
-pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

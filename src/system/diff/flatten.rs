@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use crate::system::diff::keys;
 use crate::system::model::Sensitive;
+use crate::text::format::cut;
 
 /// Maximum length of a displayed value. Comparisons always use the whole value.
 const SHOWN_MAX_CHARS: usize = 200;
@@ -27,10 +28,7 @@ impl Item {
             Item::Leaf(value) => text(value),
             Item::Hidden(_) => "(not shown)".to_owned(),
         };
-        match text.char_indices().nth(SHOWN_MAX_CHARS) {
-            Some((end, _)) => format!("{}…", &text[..end]),
-            None => text,
-        }
+        cut(&text, SHOWN_MAX_CHARS)
     }
 }
 
