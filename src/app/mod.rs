@@ -12,6 +12,7 @@ pub mod exit;
 pub mod fixture;
 pub mod guarding;
 pub mod hints;
+pub mod host_key;
 pub mod joining;
 pub mod locks;
 pub mod missing_jobs;

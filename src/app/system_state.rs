@@ -1,7 +1,9 @@
-//! Loads a machine's state: from a snapshot, from a file, or from the live system.
+//! Loads a machine's state: from a snapshot, from a file, or from the live system; and writes a capture.
 
 use std::ffi::OsString;
+use std::fs;
 use std::io::{self, Write};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -20,7 +22,7 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::KIND_SYSTEM;
 use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::settings::values::parse_snapshot;
-use crate::sys::file::read_text;
+use crate::sys::file::{atomic_write, read_text};
 use crate::sys::parallel;
 use crate::system::capture::{Captured, Options, capture};
 use crate::system::model::{FILE_NAME, SystemState};
@@ -168,6 +170,31 @@ impl Write for Bounded {
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
+}
+
+/// Writes the document and the captured files into an empty directory.
+pub fn write_directory(path: &Path, captured: &mut Captured) -> Result<(), Failure> {
+    let failed = |what: &str, path: &Path, error: &std::io::Error| {
+        Failure::new(ErrorKind::Failed, format!("cannot {what} {}: {error}", escape::path(path)))
+    };
+    let make = |path: &Path| {
+        let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
+        made.map_err(|error| failed("make the directory", path, &error))
+    };
+    make(path)?;
+    let mut entries = fs::read_dir(path).map_err(|error| failed("list", path, &error))?;
+    if entries.next().is_some() {
+        return Err(Failure::usage(format!("{} is not empty", escape::path(path)))
+            .hint("name a new directory, so that it contains only one capture"));
+    }
+    captured.state.files = captured.files.iter().map(|kept| kept.file.clone()).collect();
+    for kept in &captured.files {
+        let place = path.join(&kept.file.path);
+        make(place.parent().unwrap_or(path))?;
+        atomic_write(&place, &kept.bytes)?;
+    }
+    // Write the state file last, so that its presence means the directory is complete.
+    Ok(atomic_write(&path.join(FILE_NAME), &captured.state.to_json()?)?)
 }
 
 #[cfg(test)]

@@ -30,7 +30,7 @@ use crate::runbook::state::RunState;
 use crate::settings::environment;
 use crate::sys::clock::SystemClock;
 use crate::sys::command::Invocation;
-use crate::sys::file::{absolute, read_bounded};
+use crate::sys::file::absolute;
 use crate::sys::home::Home;
 use crate::text::escape::shell;
 
@@ -89,8 +89,7 @@ impl CliServices {
         let notifications = Notifications::open(context)?;
         let program = environment::own_program()?;
         let state = context.state_dir()?;
-        let url = read_bounded(&runs.serve_file(), 4096).ok().and_then(|bytes| String::from_utf8(bytes).ok());
-        let links = match url.map(|url| url.trim().to_owned()).filter(|url| !url.is_empty()) {
+        let links = match runs.served_url() {
             Some(url) => Some((Links::open(&state)?, url)),
             None => None,
         };

@@ -12,9 +12,13 @@ use crate::crypto::derive::random_bytes;
 use crate::runbook::error::RunbookError;
 use crate::runbook::record::{Entry, Header, Record};
 use crate::runbook::state::RunState;
-use crate::sys::file::create_private_dir;
+use crate::sys::error::SysResult;
+use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
 use crate::sys::journal::{self, Contents, Journal, JournalError};
 use crate::sys::lock::{Lock, LockError};
+
+const REPOSITORY: &str = "repository";
+const ADDRESS_MAX_BYTES: u64 = 64 << 10;
 
 /// The runs of one state directory.
 #[derive(Clone, Debug)]
@@ -41,9 +45,19 @@ impl Runs {
         self.dir.clone()
     }
 
-    /// The file in which the answer-link server publishes its URL.
-    pub fn serve_file(&self) -> PathBuf {
+    fn serve_file(&self) -> PathBuf {
         self.dir.join("serve.url")
+    }
+
+    /// The URL of the server of answer links, while one runs.
+    pub fn served_url(&self) -> Option<String> {
+        let url = String::from_utf8(read_bounded(&self.serve_file(), ADDRESS_MAX_BYTES).ok()?).ok()?;
+        Some(url.trim().to_owned()).filter(|url| !url.is_empty())
+    }
+
+    pub fn set_served_url(&self, url: Option<&str>) -> SysResult<()> {
+        let file = self.serve_file();
+        url.map_or_else(|| remove_if_present(&file), |url| atomic_write(&file, url.as_bytes()))
     }
 
     pub fn dir(&self, run: &str) -> PathBuf {
@@ -59,9 +73,16 @@ impl Runs {
         self.dir(run).join("inbox")
     }
 
-    /// The file that names the repository last chosen for a run on this machine, if any was.
-    pub fn repository_file(&self, run: &str) -> PathBuf {
-        self.dir(run).join("repository")
+    /// The repository last chosen for a run on this machine, if any was.
+    pub fn repository(&self, run: &str) -> SysResult<Option<String>> {
+        match read_bounded(&self.dir(run).join(REPOSITORY), ADDRESS_MAX_BYTES) {
+            Err(error) if error.is_not_found() => Ok(None),
+            read => Ok(Some(String::from_utf8_lossy(&read?).into_owned())),
+        }
+    }
+
+    pub fn set_repository(&self, run: &str, named: &str) -> SysResult<()> {
+        atomic_write(&self.dir(run).join(REPOSITORY), named.as_bytes())
     }
 
     pub fn ids(&self) -> Vec<String> {

@@ -228,3 +228,30 @@ fn script(program: &str, has_credentials: bool, context: &Context) -> String {
 pub fn failed(error: ContributeError) -> Failure {
     Failure::of(ErrorKind::Failed, &error)
 }
+
+/// Opens the repository with the contents of a key slot that are in `file` as they are.
+pub fn unlocked(
+    file: &Path,
+    configured: Configured,
+    choice: &RepositoryChoice,
+    context: &Context,
+) -> Result<Repository, Failure> {
+    let (name, hint) = (escape::path(file), "`lifeboat wal setup --apply` writes a new one");
+    let text = read_bounded(file, limits::SLOT_MAX_BYTES).map(Zeroizing::new);
+    let text = text.map_err(|error| Failure::of(ErrorKind::Key, &error).hint(hint))?;
+    let contents = Contents::decode(&text)
+        .map_err(|_| Failure::new(ErrorKind::Key, format!("{name} is no key for archiving")).hint(hint))?;
+    let client = opening::store(context, choice, Expect::Repository)?;
+    let config = match configured {
+        Configured::ByStore => load_config(&client)?,
+        Configured::ByKey => Config {
+            created: contents.created,
+            public: contents.public.clone(),
+            capabilities: Default::default(),
+        },
+    };
+    // The key holds the repository's public keys, so it opens no other.
+    let keyring = Keyring::from_contents(contents, &config, &name)?;
+    let fingerprint = config.fingerprint().to_string();
+    Ok(Repository::from_parts(client, config, keyring, Some(&fingerprint), context.local_paths()?)?)
+}

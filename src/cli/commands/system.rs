@@ -8,12 +8,11 @@ use serde_json::{Map, Value};
 
 use crate::app::choosing::FilterArgs;
 use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure};
+use crate::app::exit::CommandResult;
 use crate::app::system_state::{self, StateName, parse_state};
 use crate::cli::commands::system::capture::{CaptureArgs, DiffArgs};
 use crate::cli::system_report;
 use crate::cli::system_report::Section;
-use crate::system::model::SystemState;
 use crate::text::report::Report;
 
 /// Commands for the state of machines.
@@ -82,10 +81,6 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
     }
 }
 
-fn value(state: &SystemState) -> Result<Value, Failure> {
-    state.to_value().map_err(Failure::from)
-}
-
 fn print_result(report: &Report, format: Format, context: &Context) -> CommandResult {
     match format {
         Format::Text => context.output.text(&report.text(context.output.width, context.output.style)),
@@ -116,7 +111,7 @@ pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
     let (mut state, what) = system_state::load(&args.state, &args.filter, context)?;
     state.redact();
     if context.output.json {
-        return context.output.document(&only(value(&state)?, &args.section));
+        return context.output.document(&only(state.to_value()?, &args.section));
     }
     let title = format!("{}: the state of {}", what, system_report::name(&state));
     let report = system_report::report(&state, title, &args.section);

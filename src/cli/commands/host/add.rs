@@ -1,7 +1,4 @@
 //! `lifeboat host add`: a writer's key for a host, and the file with which it joins.
-//!
-//! The key that is made for a host stays in the state directory, so that a second run writes the same file.
-//! It gives a thief of this machine nothing: the restorer's key that is needed here can make any other.
 
 use std::path::{Path, PathBuf};
 
@@ -9,23 +6,17 @@ use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure};
 use crate::app::joining::Invitation;
 use crate::app::new_keys::{read_recipients, slot_label};
-use crate::app::{opening, replicas};
+use crate::app::{host_key, opening, replicas};
 use crate::base::role::Role;
-use crate::base::secret::SecretText;
 use crate::cli::commands::host::{AddArgs, login};
 use crate::crypto::recipients::SlotRecipient;
-use crate::crypto::x25519::Identity;
 use crate::oversight::health;
-use crate::repo::hosts;
 use crate::repo::keys::slots::NewSlot;
-use crate::repo::keys::slots::repeat::{self, Held};
-use crate::repo::open::Repository;
+use crate::repo::keys::slots::repeat::{self};
 use crate::store::{check_url, directory_of};
-use crate::sys::file::{absolute, atomic_write, create_private_dir, fitting_name, read_text};
+use crate::sys::file::{absolute, atomic_write};
 use crate::text::escape;
 use crate::timers;
-
-const KEY_MAX_BYTES: u64 = 4096;
 
 pub fn run(args: &AddArgs, context: &Context) -> CommandResult {
     let (host, choice) = (args.host.as_str(), context.repository(None)?);
@@ -46,7 +37,7 @@ pub fn run(args: &AddArgs, context: &Context) -> CommandResult {
     let (recipient, identity) = match given {
         Some(recipient) => (recipient, None),
         None => {
-            let identity = identity(args, earlier.as_ref(), &repository, &new)?;
+            let identity = host_key::identity(args.another_key, earlier.as_ref(), &repository, &new)?;
             (SlotRecipient::X25519(identity.to_recipient()), Some(identity))
         }
     };
@@ -99,35 +90,6 @@ fn one_recipient(text: &str) -> Result<SlotRecipient, Failure> {
     let [recipient] = <[SlotRecipient; 1]>::try_from(read_recipients(&[text.to_owned()])?)
         .map_err(|_| Failure::usage(format!("{text} has several keys, and a host takes one")))?;
     Ok(recipient)
-}
-
-/// The key that was made for the host before, unless it has been removed since; or else a new one.
-fn identity(
-    args: &AddArgs,
-    earlier: Option<&Invitation>,
-    repository: &Repository,
-    new: &NewSlot<'_>,
-) -> Result<Identity, Failure> {
-    let directory = repository.state_dir().join("hosts");
-    let file = directory.join(fitting_name(new.host, "key"));
-    let kept =
-        read_text(&file, KEY_MAX_BYTES).ok().and_then(|text| Identity::parse(&SecretText::new(text)).ok());
-    for identity in earlier.and_then(Invitation::identity).into_iter().chain(kept) {
-        if let Held::Yes(_) = repeat::find(repository, &SlotRecipient::X25519(identity.to_recipient()), new)?
-        {
-            return Ok(identity);
-        }
-    }
-    let members = hosts::overview(repository, new.created)?.members;
-    if !args.another_key && members.iter().any(|one| one.host == new.host && one.key_since.is_some()) {
-        let text = format!("{} already has a key, which was made elsewhere or for another group", new.host);
-        return Err(Failure::usage(text)
-            .hint("--another-key adds a second one; `lifeboat key remove` takes the first away"));
-    }
-    let identity = Identity::generate();
-    create_private_dir(&directory)?;
-    atomic_write(&file, identity.to_secret_text().expose().as_bytes())?;
-    Ok(identity)
 }
 
 /// `url` without what means something only on this machine: a relative path, a profile, or ssh's files.

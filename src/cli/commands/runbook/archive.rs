@@ -9,7 +9,7 @@ use crate::runbook::error::RunbookError;
 use crate::runbook::evidence::Archive;
 use crate::runbook::record::{Header, Record};
 use crate::runbook::runs::Runs;
-use crate::sys::file::{absolute, atomic_write, read_bounded};
+use crate::sys::file::absolute;
 use crate::sys::home::is_url;
 use crate::text::escape;
 
@@ -27,8 +27,6 @@ pub struct ExecutionArgs {
     pub name: Option<String>,
 }
 
-const LOCATION_MAX_BYTES: u64 = 64 << 10;
-
 /// The repository of `--repo` or `LIFEBOAT_REPO`, in a form that is valid in any working directory.
 fn named_repository(context: &Context) -> Result<Option<String>, Failure> {
     let Some(named) = context.named_repository()? else { return Ok(None) };
@@ -43,15 +41,12 @@ fn named_repository(context: &Context) -> Result<Option<String>, Failure> {
 /// Records the repository that the steps of `run` are about to use, for [`expect_same_repository`].
 pub fn remember_repository(context: &Context, runs: &Runs, run: &str) -> Result<(), Failure> {
     let Some(named) = named_repository(context)? else { return Ok(()) };
-    Ok(atomic_write(&runs.repository_file(run), named.as_bytes())?)
+    Ok(runs.set_repository(run, &named)?)
 }
 
 /// Refuses to resume `run` with another repository, unless `--repo` asks for that.
 pub fn expect_same_repository(context: &Context, runs: &Runs, run: &str) -> Result<(), Failure> {
-    let before = match read_bounded(&runs.repository_file(run), LOCATION_MAX_BYTES) {
-        Err(error) if error.io_kind() == std::io::ErrorKind::NotFound => return Ok(()),
-        read => String::from_utf8_lossy(&read?).into_owned(),
-    };
+    let Some(before) = runs.repository(run)? else { return Ok(()) };
     let used = format!("run {run} has used the repository {before} so far");
     match named_repository(context)? {
         Some(now) if now == before => Ok(()),
@@ -76,6 +71,14 @@ pub fn archive(context: &Context, role: Role) -> Result<Option<Archive>, Failure
     let keyring = repository.keyring().clone();
     let host = keyring.host_or(&choosing::host(context));
     Ok(Some(Archive { client: repository.client().clone(), keyring, host }))
+}
+
+/// Opens the repository for a command that cannot do without.
+pub fn needed_archive(context: &Context) -> Result<Archive, Failure> {
+    archive(context, Role::Maintainer)?.ok_or_else(|| {
+        Failure::usage("no repository can be opened without a prompt")
+            .hint("name it with --repo and --identity")
+    })
 }
 
 /// Opens the archive for a run. Failure is only a warning, because the archive is optional.

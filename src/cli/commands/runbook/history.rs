@@ -3,10 +3,9 @@
 use serde::Serialize;
 
 use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::role::Role;
+use crate::app::exit::{CommandResult, Outcome};
 use crate::base::time::Timestamp;
-use crate::cli::commands::runbook::archive::archive;
+use crate::cli::commands::runbook::archive::needed_archive;
 use crate::cli::commands::runbook::status::of_repository;
 use crate::runbook::runs::{Read, Runs};
 use crate::runbook::state::between;
@@ -63,10 +62,7 @@ pub fn run(args: &HistoryArgs, context: &Context) -> CommandResult {
     let read = |run: &String| runs.read(run).map_err(|error| error.to_string());
     let mut rows: Vec<Row> = ids.iter().map(|run| row(run, read(run), "here")).collect();
     if args.repository {
-        let archive = archive(context, Role::Maintainer)?.ok_or_else(|| {
-            Failure::usage("no repository can be opened without a prompt")
-                .hint("name it with --repo and --identity")
-        })?;
+        let archive = needed_archive(context)?;
         let known = archive.runs()?;
         for run in known.iter().filter(|run| !ids.contains(run)) {
             let read = match of_repository(run, context) {

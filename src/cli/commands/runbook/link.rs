@@ -10,7 +10,7 @@ use crate::runbook::link::Links;
 use crate::runbook::runs::Runs;
 use crate::runbook::serve::{Context as ServerContext, serve as serve_links};
 use crate::sys::clock::SystemClock;
-use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
+use crate::sys::file::create_private_dir;
 use crate::text::escape;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -86,8 +86,7 @@ pub fn run(args: &LinkArgs, context: &Context) -> CommandResult {
     let (Some(path), Some(asked)) = (&path, asked) else {
         return Err(Failure::usage(format!("step {} of run {run} is not waiting for an answer", args.step)));
     };
-    let served = read_bounded(&runs.serve_file(), 4096).ok().and_then(|bytes| String::from_utf8(bytes).ok());
-    let base = args.public_url.clone().or(served.map(|url| url.trim().to_owned())).ok_or_else(|| {
+    let base = args.public_url.clone().or(runs.served_url()).ok_or_else(|| {
         Failure::usage("no server is running for answers by link")
             .hint("run `lifeboat runbook serve`, or give its address with --public-url")
     })?;
@@ -127,11 +126,10 @@ pub fn serve(args: &ServeArgs, context: &Context) -> CommandResult {
     create_private_dir(&runs.root())?;
     let links = Links::open(&state_dir)?;
     let server = ServerContext { runs: runs.clone(), links, clock: Box::new(SystemClock) };
-    let file = runs.serve_file();
     let served = serve_links(args.listen, server, interrupt, |address| {
         let url = args.public_url.clone().unwrap_or_else(|| format!("http://{address}"));
         let url = url.trim_end_matches('/').to_owned();
-        if let Err(error) = atomic_write(&file, url.as_bytes()) {
+        if let Err(error) = runs.set_served_url(Some(&url)) {
             context.output.warn(&format!("warning: messages carry no links: {error}"));
         }
         if context.output.json {
@@ -145,7 +143,7 @@ pub fn serve(args: &ServeArgs, context: &Context) -> CommandResult {
         }
     });
     // Stop advertising the URL (best effort): links are dead once the server stops.
-    let _ = remove_if_present(&file);
+    let _ = runs.set_served_url(None);
     served?;
     Ok(Outcome::Done)
 }

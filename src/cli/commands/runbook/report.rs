@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
-use crate::cli::commands::runbook::archive::archive;
+use crate::cli::commands::runbook::archive::needed_archive;
 use crate::cli::commands::runbook::library::deliver;
 use crate::cli::commands::runbook::resume::warn_of;
 use crate::cli::commands::runbook::status::find;
@@ -44,10 +43,7 @@ pub enum ReportFormat {
 
 /// Compares the journal with the repository's copy; returns the number of matching lines.
 fn compare(run: &str, runs: &Runs, context: &Context) -> Result<usize, Failure> {
-    let archive = archive(context, Role::Maintainer)?.ok_or_else(|| {
-        Failure::usage("no repository can be opened without a prompt")
-            .hint("name it with --repo and --identity")
-    })?;
+    let archive = needed_archive(context)?;
     let copy = archive.fetch_journal(run)?;
     warn_of(&copy.ignored, context);
     let copy = copy.lines;

@@ -1,8 +1,6 @@
 //! `lifeboat system capture` and `system diff`: examine a machine without a backup, and compare two states.
 
-use std::fs;
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
@@ -14,13 +12,12 @@ use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::app::system_state::{self, StateName, parse_state};
 use crate::base::error_kind::ErrorKind;
-use crate::cli::commands::system::{Format, print_result, value};
+use crate::cli::commands::system::{Format, print_result};
 use crate::cli::system_report::Section;
 use crate::settings::values::parse_duration;
 use crate::sys::file::atomic_write;
-use crate::system::capture::Captured;
 use crate::system::diff::{Change, Difference, Severity, diff};
-use crate::system::model::{FILE_NAME, Outcome as SectionOutcome, SystemState};
+use crate::system::model::Outcome as SectionOutcome;
 use crate::text::report::{Body, Report};
 use crate::text::{escape, format};
 
@@ -57,7 +54,7 @@ pub fn capture_state(args: &CaptureArgs, context: &Context) -> CommandResult {
     }
     match &args.output {
         None => {
-            context.output.document(&value(&captured.state)?)?;
+            context.output.document(&captured.state.to_value()?)?;
         }
         Some(path) => {
             let is_directory = path.as_os_str().as_encoded_bytes().ends_with(b"/") || path.is_dir();
@@ -66,9 +63,9 @@ pub fn capture_state(args: &CaptureArgs, context: &Context) -> CommandResult {
                     .hint("end the name with a slash"));
             }
             if is_directory {
-                write_directory(path, &mut captured)?
+                system_state::write_directory(path, &mut captured)?
             } else {
-                write(path, &document(&captured.state)?)?
+                atomic_write(path, &captured.state.to_json()?)?
             }
             context.output.note(&format!("wrote the machine's state to {}", escape::path(path)));
         }
@@ -79,47 +76,6 @@ pub fn capture_state(args: &CaptureArgs, context: &Context) -> CommandResult {
     } else {
         Outcome::Done
     })
-}
-
-fn document(state: &SystemState) -> Result<Vec<u8>, Failure> {
-    state.to_json().map_err(Failure::from)
-}
-
-fn write(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
-    atomic_write(path, bytes)?;
-    only_for_owner(path)
-}
-
-/// Makes a file readable only by its owner: the state of a machine helps attackers.
-fn only_for_owner(path: &Path) -> Result<(), Failure> {
-    fs::set_permissions(path, fs::Permissions::from_mode(0o600)).map_err(|error| {
-        Failure::new(ErrorKind::Failed, format!("cannot set the mode of {}: {error}", escape::path(path)))
-    })
-}
-
-/// Writes the document and the captured files into an empty directory.
-fn write_directory(path: &Path, captured: &mut Captured) -> Result<(), Failure> {
-    let failed = |what: &str, path: &Path, error: &std::io::Error| {
-        Failure::new(ErrorKind::Failed, format!("cannot {what} {}: {error}", escape::path(path)))
-    };
-    let make = |path: &Path| {
-        let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
-        made.map_err(|error| failed("make the directory", path, &error))
-    };
-    make(path)?;
-    let mut entries = fs::read_dir(path).map_err(|error| failed("list", path, &error))?;
-    if entries.next().is_some() {
-        return Err(Failure::usage(format!("{} is not empty", escape::path(path)))
-            .hint("name a new directory, so that it contains only one capture"));
-    }
-    captured.state.files = captured.files.iter().map(|kept| kept.file.clone()).collect();
-    for kept in &captured.files {
-        let place = path.join(&kept.file.path);
-        make(place.parent().unwrap_or(path))?;
-        write(&place, &kept.bytes)?;
-    }
-    // Write the state file last, so that its presence means the directory is complete.
-    write(&path.join(FILE_NAME), &document(&captured.state)?)
 }
 
 /// The levels of [`Severity`], in its order.

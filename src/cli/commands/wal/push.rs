@@ -1,28 +1,20 @@
 //! `lifeboat wal push`: PostgreSQL's `archive_command`.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use bytes::Bytes;
-use zeroize::Zeroizing;
 
-use crate::app::context::{Context, RepositoryChoice};
+use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::app::{opening, replicas};
-use crate::base::error_kind::ErrorKind;
-use crate::base::limits;
 use crate::base::role::Role;
-use crate::repo::config::Config;
-use crate::repo::keys::keyring::Keyring;
-use crate::repo::keys::slots::contents::Contents;
 use crate::repo::open::Repository;
-use crate::repo::open::stores::{Expect, load_config};
 use crate::repo::wal::PREFIX;
 use crate::repo::wal::known::Pushed;
 use crate::repo::wal::push::{self, Configured, Receipts};
+use crate::setup::archiver;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
-use crate::sys::file::read_bounded;
-use crate::text::escape;
 
 /// Store a WAL file: PostgreSQL's archive_command
 ///
@@ -65,7 +57,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             let may_defer = path.is_some() && args.key.is_some() && choice.replicas.is_empty();
             let config = if may_defer { Configured::ByKey } else { Configured::ByStore };
             let repository = match &args.key {
-                Some(file) => unlocked(file, config, &choice, context)?,
+                Some(file) => archiver::unlocked(file, config, &choice, context)?,
                 None => opening::repository(context, None, Role::Writer)?,
             };
             let pushed = match path {
@@ -86,33 +78,6 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     // Lost snapshots are no reason either.
     context.has_lost_snapshots.set(false);
     Ok(Outcome::Done)
-}
-
-/// Opens the repository with the contents of a key slot that are in `file` as they are.
-fn unlocked(
-    file: &Path,
-    configured: Configured,
-    choice: &RepositoryChoice,
-    context: &Context,
-) -> Result<Repository, Failure> {
-    let (name, hint) = (escape::path(file), "`lifeboat wal setup --apply` writes a new one");
-    let text = read_bounded(file, limits::SLOT_MAX_BYTES).map(Zeroizing::new);
-    let text = text.map_err(|error| Failure::of(ErrorKind::Key, &error).hint(hint))?;
-    let contents = Contents::decode(&text)
-        .map_err(|_| Failure::new(ErrorKind::Key, format!("{name} is no key for archiving")).hint(hint))?;
-    let client = opening::store(context, choice, Expect::Repository)?;
-    let config = match configured {
-        Configured::ByStore => load_config(&client)?,
-        Configured::ByKey => Config {
-            created: contents.created,
-            public: contents.public.clone(),
-            capabilities: Default::default(),
-        },
-    };
-    // The key holds the repository's public keys, so it opens no other.
-    let keyring = Keyring::from_contents(contents, &config, &name)?;
-    let fingerprint = config.fingerprint().to_string();
-    Ok(Repository::from_parts(client, config, keyring, Some(&fingerprint), context.local_paths()?)?)
 }
 
 /// Stores an empty object, which stays: a writer cannot delete.
