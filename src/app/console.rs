@@ -25,8 +25,8 @@ pub trait Console: Debug + Sync {
 pub trait Progress: Monitor {
     /// Also shows what is sent from now on, to each of `stores` object stores.
     fn watch_traffic(&self, counters: &Arc<Counters>, stores: u64);
-    /// Ends the display, and returns the warnings.
-    fn finish(&self) -> Warnings;
+    /// Ends the display.
+    fn finish(&self);
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -36,11 +36,4 @@ pub struct ProgressOptions {
     /// Print details as well.
     pub details: bool,
     pub style: Style,
-}
-
-#[derive(Clone, Debug, Default)]
-pub struct Warnings {
-    /// The first ones.
-    pub kept: Vec<String>,
-    pub count: u64,
 }

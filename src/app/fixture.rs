@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
 
-use crate::app::console::{Console, Progress, ProgressOptions, Warnings};
+use crate::app::console::{Console, Progress, ProgressOptions};
 use crate::app::context::Context;
 use crate::app::output::Output;
 use crate::base::monitor::Silent;
@@ -76,7 +76,5 @@ impl Console for Scripted {
 impl Progress for Silent {
     fn watch_traffic(&self, _: &Arc<Counters>, _: u64) {}
 
-    fn finish(&self) -> Warnings {
-        Warnings::default()
-    }
+    fn finish(&self) {}
 }

@@ -7,13 +7,13 @@
 use std::collections::VecDeque;
 use std::fmt::Write as _;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use unicode_width::UnicodeWidthStr;
 
-use crate::app::console::{Progress, ProgressOptions, Warnings};
+use crate::app::console::{Progress, ProgressOptions};
 use crate::base::monitor::{Event, Monitor};
 use crate::store::counters::Counters;
 use crate::sys::parallel::lock;
@@ -26,17 +26,14 @@ use crate::text::{escape, format};
 const TICK: Duration = Duration::from_millis(100);
 /// The period over which the rate is measured.
 const RATE_WINDOW: Duration = Duration::from_secs(10);
-/// Maximum number of warnings kept for the final document; the rest are only counted.
-const WARNINGS_KEPT: usize = 1000;
 
-/// Displays events, and keeps warnings.
+/// Displays events.
 #[derive(Debug)]
 pub struct ProgressLine {
     options: ProgressOptions,
     state: Arc<State>,
     /// The thread that draws, until the display is finished.
     drawer: Mutex<Option<JoinHandle<()>>>,
-    warnings: Mutex<Warnings>,
 }
 
 #[derive(Debug, Default)]
@@ -79,16 +76,7 @@ impl ProgressLine {
     pub fn new(options: ProgressOptions) -> Self {
         let state = Arc::new(State::default());
         let drawer = options.draw.then(|| start_drawing(Arc::clone(&state))).flatten();
-        Self { options, state, drawer: Mutex::new(drawer), warnings: Mutex::default() }
-    }
-
-    fn clear(&self) {
-        self.state.is_over.store(true, Ordering::Release);
-        if let Some(drawer) = lock(&self.drawer).take() {
-            drawer.thread().unpark();
-            // A panic in that thread has been reported, and must not end the command.
-            let _ = drawer.join();
-        }
+        Self { options, state, drawer: Mutex::new(drawer) }
     }
 }
 
@@ -98,15 +86,19 @@ impl Progress for ProgressLine {
         self.state.traffic.get_or_init(|| Traffic { counters: Arc::clone(counters), before_bytes, stores });
     }
 
-    fn finish(&self) -> Warnings {
-        self.clear();
-        std::mem::take(&mut lock(&self.warnings))
+    fn finish(&self) {
+        self.state.is_over.store(true, Ordering::Release);
+        if let Some(drawer) = lock(&self.drawer).take() {
+            drawer.thread().unpark();
+            // A panic in that thread has been reported, and must not end the command.
+            let _ = drawer.join();
+        }
     }
 }
 
 impl Drop for ProgressLine {
     fn drop(&mut self) {
-        self.clear();
+        self.finish();
     }
 }
 
@@ -143,12 +135,6 @@ impl Monitor for ProgressLine {
                 }
             }
             Event::Warning(text) => {
-                let mut warnings = lock(&self.warnings);
-                warnings.count += 1;
-                if warnings.kept.len() < WARNINGS_KEPT {
-                    warnings.kept.push(text.to_owned());
-                }
-                drop(warnings);
                 say(&format!("{} {}", self.options.style.yellow("warning:"), escape::text(text)));
             }
             Event::Detail(text) if self.options.details => say(&escape::text(text)),
@@ -264,7 +250,7 @@ mod tests {
 
     use unicode_width::UnicodeWidthStr;
 
-    use super::{ProgressLine, ProgressOptions, Rate, WARNINGS_KEPT, width};
+    use super::{ProgressLine, ProgressOptions, Rate, lock, width};
     use crate::app::console::Progress as _;
     use crate::base::monitor::{Event, Monitor};
 
@@ -367,16 +353,7 @@ mod tests {
             }
         });
         assert_eq!(progress.state.files.load(Ordering::Relaxed), 4000);
-        assert_eq!(progress.finish().kept.len(), 4);
-    }
-
-    #[test]
-    fn warnings_are_all_counted_and_not_all_kept() {
-        let progress = ProgressLine::new(ProgressOptions::default());
-        for _ in 0..WARNINGS_KEPT + 5 {
-            progress.warnings.lock().unwrap().count += 1;
-        }
-        assert_eq!(progress.finish().count, WARNINGS_KEPT as u64 + 5);
-        assert_eq!(progress.finish().count, 0);
+        progress.finish();
+        assert!(lock(&progress.drawer).is_none());
     }
 }
