@@ -210,7 +210,7 @@ pub fn read_passphrase(source: &PassphraseSource, choice: &RepositoryChoice) -> 
 
 /// Opens the chosen repository, preferably through a slot of `role`.
 pub fn repository(context: &Context, job: Option<&JobSettings>, role: Role) -> Result<Repository, Failure> {
-    chosen(context, &context.repository(job)?, context.local_paths()?, role)
+    chosen(context, &context.repository(job)?, role)
 }
 
 /// Like [`repository`], and asks early for what a backup or a restore reads first.
@@ -220,7 +220,7 @@ pub fn repository_for(
     purpose: Purpose,
 ) -> Result<Repository, Failure> {
     let role = if purpose == Purpose::Restore { Role::Restorer } else { Role::Writer };
-    chosen_for(context, &context.repository(job)?, context.local_paths()?, role, purpose)
+    chosen_for(context, &context.repository(job)?, role, purpose)
 }
 
 /// Opens the chosen repository with a key of at least `role`. `doing` names the operation in errors.
@@ -310,23 +310,18 @@ pub fn lock_epochs(repository: &Repository) -> Result<Option<UnixListener>, Fail
     }
 }
 
-/// Opens the repository `choice`, with its local files in `paths`.
-pub fn chosen(
-    context: &Context,
-    choice: &RepositoryChoice,
-    paths: LocalPaths,
-    role: Role,
-) -> Result<Repository, Failure> {
-    chosen_for(context, choice, paths, role, Purpose::Other)
+/// Opens the repository `choice`.
+pub fn chosen(context: &Context, choice: &RepositoryChoice, role: Role) -> Result<Repository, Failure> {
+    chosen_for(context, choice, role, Purpose::Other)
 }
 
 fn chosen_for(
     context: &Context,
     choice: &RepositoryChoice,
-    paths: LocalPaths,
     role: Role,
     purpose: Purpose,
 ) -> Result<Repository, Failure> {
+    let paths = context.local_paths()?;
     let client = store(context, choice, Expect::Repository)?;
     prefetch::beside_config(&client, &paths.state, role);
     let config = match load_config(&client) {

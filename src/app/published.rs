@@ -45,6 +45,13 @@ pub struct Row {
     pub is_new: bool,
 }
 
+impl Row {
+    pub fn sentence(&self) -> String {
+        let what = if self.is_new { "published as" } else { "is unchanged:" };
+        format!("{} {what} version {}", self.name, self.version)
+    }
+}
+
 impl SiteFiles {
     /// Reads the configuration at `path`, and the files beside it.
     pub fn read(path: &Path, context: &Context) -> Result<Self, Failure> {

@@ -109,7 +109,7 @@ fn open(request: &Request, context: &Context) -> Result<(String, Repository), Fa
     };
     choice.as_of = context.global.as_of;
     choice.fingerprint = request.fingerprint.clone().or(choice.fingerprint);
-    let repository = opening::chosen(context, &choice, context.local_paths()?, Role::Restorer)?;
+    let repository = opening::chosen(context, &choice, Role::Restorer)?;
     repository.keyring().need(Role::Restorer, "bringing a machine back")?;
     Ok((choice.url, repository))
 }

@@ -93,19 +93,11 @@ pub fn parse_secret(text: &str) -> Result<(String, PathBuf), String> {
     }
 }
 
-/// A `--map-user` or `--map-group`: files of FROM will belong to TO.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OwnerMap {
-    /// A name or a number in the snapshot.
-    pub from: String,
-    /// A name or a number on this machine.
-    pub to: String,
-}
-
-pub fn parse_owner_map(text: &str) -> Result<OwnerMap, String> {
+/// A `--map-user` or `--map-group`: a name or a number in the snapshot, and one on this machine.
+pub fn parse_owner_map(text: &str) -> Result<(String, String), String> {
     match text.split_once(':') {
         Some((from, to)) if !from.is_empty() && !to.is_empty() && !to.contains(':') => {
-            Ok(OwnerMap { from: from.to_owned(), to: to.to_owned() })
+            Ok((from.to_owned(), to.to_owned()))
         }
         _ => Err("a mapping is FROM:TO, each a name or a number, such as 1000:alice".into()),
     }

@@ -59,6 +59,8 @@ pub struct Facts {
     pub password_variable: Option<&'static str>,
     /// The databases that every server has.
     pub common: &'static [&'static str],
+    /// The one query of a manifest that counts no rows.
+    pub table_count: &'static str,
     /// The engine by which a plan names its SQL, and how its client prints "true".
     pub dialect: Option<(Engine, &'static str)>,
     /// The state of a database whose load was cut off after its first change, if a repeat mends that.

@@ -8,7 +8,7 @@
 use std::path::Path;
 
 use crate::database::cluster::PLACE;
-use crate::database::driver::Ability;
+use crate::database::driver::{Ability, Facts};
 use crate::database::engines;
 use crate::database::manifest::Manifest;
 use crate::database::restore::{ClusterRequest, Restore, RestoreError, Target, wrong};
@@ -33,9 +33,9 @@ pub fn actions(
         return wrong(format!("{} is of a kind {name:?} that this version does not know", attachment.name));
     };
     let target = target.completed(attachment, engine);
-    let restore =
-        Restore { attachment, manifest, target: &target, engine, common: engines::facts(engine).common };
-    if !target.databases.is_empty() && !engines::facts(engine).abilities.contains(&Ability::Only) {
+    let Facts { common, table_count, abilities, .. } = engines::facts(engine);
+    let restore = Restore { attachment, manifest, target: &target, engine, common, table_count };
+    if !target.databases.is_empty() && !abilities.contains(&Ability::Only) {
         return wrong(format!("a dump of {name} is restored whole: leave out the names of databases"));
     }
     if target.container.is_some() && !engine.loads_by_client() && !target.is_ours {
@@ -62,13 +62,8 @@ pub fn presence(attachment: &Attachment, target: &Target) -> Vec<Presence> {
     let engine = attachment.engine();
     let Some((engine, server)) = engine.zip(engines::server(engine)) else { return Vec::new() };
     let target = target.completed(attachment, engine);
-    let restore = Restore {
-        attachment,
-        manifest: None,
-        target: &target,
-        engine,
-        common: engines::facts(engine).common,
-    };
+    let Facts { common, table_count, .. } = engines::facts(engine);
+    let restore = Restore { attachment, manifest: None, target: &target, engine, common, table_count };
     let ask = |file: &AttachedFile| {
         let (database, command) = (file.subject.clone(), server.has(&restore, &file.subject));
         let title = format!("look for the database {database}");

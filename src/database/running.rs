@@ -13,6 +13,7 @@ use crate::database::engines;
 use crate::database::spec::Server;
 use crate::repo::snapshot::engine::Engine;
 use crate::sys::command::Input;
+use crate::sys::holders::identity;
 use crate::sys::meta::owners::{Owners, account};
 use crate::system::container::inside::{Found, Inside};
 
@@ -36,14 +37,10 @@ pub fn servers() -> Vec<Running> {
         let is_it = |greeting: Greeting| greeting.processes.contains(&name.trim_end());
         let engine =
             Engine::ALL.into_iter().find(|engine| engines::facts(*engine).greeting.is_some_and(is_it))?;
-        let directory = identity(&process.join("cwd"))?;
+        let directory = identity(process.join("cwd"))?;
         seen.insert((engine.name(), directory)).then(|| describe(engine, &process, directory))?
     });
     found.collect()
-}
-
-fn identity(path: &Path) -> Option<(u64, u64)> {
-    path.metadata().ok().map(|found| (found.dev(), found.ino()))
 }
 
 fn describe(engine: Engine, process: &Path, directory: (u64, u64)) -> Option<Running> {

@@ -69,7 +69,7 @@ pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> 
     expect_free_page(request, &path.with_extension("html"))?;
     let programs = programs::gather(&request.program, before.as_ref().map(|_| path.as_path()))?;
     let typed = of_repository(&mut choice)?;
-    let repository = opening::chosen(context, &choice, context.local_paths()?, Role::Restorer)?;
+    let repository = opening::chosen(context, &choice, Role::Restorer)?;
     repository.keyring().need(Role::Restorer, "making a kit")?;
     expect_own(&path, before.as_ref(), &repository.config().fingerprint().to_string())?;
     let mut left_out = Vec::new();

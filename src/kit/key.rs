@@ -25,6 +25,7 @@ use crate::sys::file::read_text;
 const SHARE_LEN: usize = 48;
 
 /// The passphrase that opens a kit, and its key slot.
+#[derive(Default)]
 pub struct KitKey {
     /// `None` if the key is reused from an earlier kit whose archive did not contain the passphrase.
     pub passphrase: Option<SecretText>,
@@ -59,14 +60,7 @@ impl KitKey {
         }
         let slots = list_slots(repository.client())?;
         let is_there = |before: &&Archive| slots.iter().any(|slot| slot.name == before.manifest.slot);
-        let old = |slot: &str| Self {
-            passphrase: None,
-            slot: slot.to_owned(),
-            is_new: false,
-            is_inside: false,
-            sharing: None,
-            shares: Vec::new(),
-        };
+        let old = |slot: &str| Self { slot: slot.to_owned(), ..Self::default() };
         match (before.filter(is_there), typed) {
             (Some(before), typed) => Ok(Self {
                 passphrase: before
@@ -97,14 +91,7 @@ impl KitKey {
             created: SystemClock.now(),
         };
         let slot = create_slot(repository.client(), repository.keyring(), &recipient, &new, &prompts())?;
-        Ok(Self {
-            passphrase: Some(passphrase),
-            slot: slot.to_string(),
-            is_new: true,
-            is_inside: false,
-            sharing: None,
-            shares: Vec::new(),
-        })
+        Ok(Self { passphrase: Some(passphrase), slot: slot.to_string(), is_new: true, ..Self::default() })
     }
 
     /// Removes the newly added slot after creating the kit has failed.

@@ -27,7 +27,7 @@ use crate::notify::model::Rule;
 use crate::notify::notifier::Raised;
 use crate::notifying::activity::event;
 use crate::repo::remedy::Step;
-use crate::sys::{process, terminal};
+use crate::sys::{memory, process, terminal};
 use crate::text::format;
 
 pub use self::activity::Activity;
@@ -154,7 +154,7 @@ fn unprotected(context: &Context, activity: &Activity, text: &str) {
 pub fn note(context: &Context, activity: &Activity, outcome: Outcome, exit_status: u8, text: &str) {
     let figures = Figures {
         cpu_seconds: Some(process::cpu_seconds() - activity.began_cpu_seconds),
-        peak_memory_bytes: process::peak_memory_bytes(),
+        peak_memory_bytes: memory::peak_bytes(),
         ..activity.figures.clone()
     };
     let attempt = Attempt {

@@ -230,7 +230,7 @@ fn repositories(context: &Context) -> Result<Vec<RepositoryChoice>, Failure> {
 pub fn refresh(context: &Context) -> Result<Option<ErrorKind>, Failure> {
     let mut silent = None;
     for choice in repositories(context)? {
-        let opened = opening::chosen(context, &choice, context.local_paths()?, Role::Maintainer);
+        let opened = opening::chosen(context, &choice, Role::Maintainer);
         if let Err(failure) = opened.and_then(|repository| ask(context, &repository, &choice.title())) {
             context.output.warning(&format!("{} cannot be queried: {}", choice.title(), failure.message()));
             silent.get_or_insert(failure.kind());
@@ -250,7 +250,7 @@ pub fn visit(context: &Context) -> Result<(), Failure> {
         let has_others = has_others(&knowledge, &title);
         // To look for a better slot than a writer's, a host would have to try those of all others.
         let role = if has_others { Role::Maintainer } else { Role::Writer };
-        let opened = opening::chosen(context, &stating::hasty(&choice), context.local_paths()?, role);
+        let opened = opening::chosen(context, &stating::hasty(&choice), role);
         let asked = opened.and_then(|repository| {
             // The next backup says so if this cannot be done.
             let _ = stating::all(context, &choice, &repository);

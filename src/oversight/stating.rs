@@ -26,7 +26,7 @@ use crate::settings::model::{Job, JobSettings};
 use crate::store::place::Scheme;
 use crate::store::replicas::status::ReplicaState;
 use crate::store::ssh::ServerFacts;
-use crate::sys::file::{absolute, atomic_write, create_private_dir, read_bounded, read_json, write_json};
+use crate::sys::file::{absolute, read_json, write_json};
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
 
@@ -85,9 +85,7 @@ pub fn after_backup(
                     context.local_paths()?,
                 )?
             }
-            Reached::NotTried if has_key(&choice) => {
-                opening::chosen(context, &hasty(&choice), context.local_paths()?, Role::Writer)?
-            }
+            Reached::NotTried if has_key(&choice) => opening::chosen(context, &hasty(&choice), Role::Writer)?,
             Reached::NotTried | Reached::Refused => return Ok(()),
         };
         note_exposure(context, &choice, &repository);

@@ -146,7 +146,7 @@ impl Verdict {
 }
 
 /// A problem that needs someone's attention.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
     pub verdict: Verdict,
     pub check: String,
@@ -213,16 +213,7 @@ pub fn check_of(dump: &str) -> String {
 impl Finding {
     /// `Drill::conclude` gives it an owner and a date.
     pub fn new(verdict: Verdict, check: &str, what: impl Into<String>, why: impl Into<String>) -> Self {
-        Self {
-            verdict,
-            check: check.to_owned(),
-            what: what.into(),
-            why: why.into(),
-            owner: String::new(),
-            due: Timestamp::default(),
-            subject: Subject::Other,
-            problem: Problem::Other,
-        }
+        Self { verdict, check: check.to_owned(), what: what.into(), why: why.into(), ..Self::default() }
     }
 
     pub fn of_path(verdict: Verdict, path: &Path, why: impl Into<String>) -> Self {

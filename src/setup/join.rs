@@ -62,7 +62,7 @@ pub fn rights(url: &str, key: &OwnKey, context: &Context) -> Result<Rights, Fail
     if !key.path().exists() || !matches!(opening::in_use(context, &choice), Ok((_, Ok(_)))) {
         return Ok(Rights::ALL);
     }
-    Ok(Rights::of(opening::chosen(context, &choice, context.local_paths()?, Role::Restorer)?.keyring()))
+    Ok(Rights::of(opening::chosen(context, &choice, Role::Restorer)?.keyring()))
 }
 
 /// The rights of the invited host. Fails unless the repository at `url` is the right one, and its key opens it.
@@ -148,8 +148,7 @@ pub fn cannot_restore(context: &Context) -> bool {
     let Ok(settings) = context.settings() else { return false };
     let is_weak = |name: &str| {
         let choice = context.other_repository(name, &OtherKeys::default()).ok().filter(stating::has_key)?;
-        let repository =
-            opening::chosen(context, &choice, context.local_paths().ok()?, Role::Restorer).ok()?;
+        let repository = opening::chosen(context, &choice, Role::Restorer).ok()?;
         Some(repository.keyring().role() < Role::Restorer)
     };
     let mut names: Vec<&str> = settings.job.values().filter_map(|job| settings.repository_of(job)).collect();

@@ -78,7 +78,7 @@ pub fn replace(key: &OwnKey, names: &[String], context: &Context) -> Result<(), 
         let passphrase = opening::read_passphrase(&source, &choice)?;
         choice.identity_files.clear();
         choice.passphrase = Some(PassphraseSource::Text(passphrase.clone()));
-        opening::chosen(context, &choice, context.local_paths()?, Role::Writer)?;
+        opening::chosen(context, &choice, Role::Writer)?;
         return Ok(create_private(path, passphrase.expose().as_bytes())?);
     }
     let open = |name: &String| opening::changing(&of(name), None, Role::Restorer, "adding a key slot");

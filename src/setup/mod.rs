@@ -169,7 +169,7 @@ fn expect_writable(context: &Context) -> Result<(), Failure> {
         choices.push(context.repository(None)?);
     }
     for choice in choices {
-        let repository = opening::chosen(context, &choice, context.local_paths()?, Role::Writer)?;
+        let repository = opening::chosen(context, &choice, Role::Writer)?;
         stating::note_exposure(context, &choice, &repository);
         let begun = Session::begin(repository.client(), repository.keyring(), &host, context.clock.now());
         begun

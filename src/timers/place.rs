@@ -16,6 +16,7 @@ use crate::settings;
 use crate::settings::environment;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::file::remove_if_present;
+use crate::sys::holders::holders;
 use crate::sys::target::shared::is_for_group;
 use crate::text::escape;
 use crate::timers::crontab::Crontab;
@@ -267,15 +268,11 @@ impl Place {
     }
 
     pub fn lacks_cron(&self) -> bool {
-        let is_cron = |process: fs::DirEntry| {
-            let name = fs::read_to_string(process.path().join("comm")).unwrap_or_default();
-            matches!(name.trim(), "cron" | "crond")
-        };
         // With hidepid, a user sees none of root's processes.
         self.is_live
             && self.scheduler == Scheduler::Cron
             && (self.is_root || fs::read("/proc/1/comm").is_ok())
-            && !fs::read_dir("/proc").into_iter().flatten().flatten().any(is_cron)
+            && !holders().iter().any(|process| matches!(&*process.program, "cron" | "crond"))
     }
 
     /// The files that Lifeboat wrote, each with its task name.

@@ -127,10 +127,7 @@ fn publish_files(path: &Path, context: &Context) -> CommandResult {
         let document = object! { schema: "lifeboat.config-publish/1", host, files: rows, left_out };
         context.output.document(&document)?;
     } else {
-        for row in &rows {
-            let what = if row.is_new { "published as" } else { "is unchanged:" };
-            context.output.note(&format!("{} {what} version {}", row.name, row.version));
-        }
+        rows.iter().for_each(|row| context.output.note(&row.sentence()));
     }
     Ok(if files.left_out.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
 }
@@ -168,7 +165,7 @@ fn keep_up(path: &Path, context: &Context) -> Result<(), Failure> {
 }
 
 fn publish(files: &SiteFiles, choice: &RepositoryChoice, context: &Context) -> Result<Vec<Row>, Failure> {
-    let repository = opening::chosen(context, choice, context.local_paths()?, Role::Restorer)?;
+    let repository = opening::chosen(context, choice, Role::Restorer)?;
     let rows = files.publish(&repository)?;
     for why in &files.left_out {
         context.output.warn(&escape::text(&format!("not published: {why}")));

@@ -223,8 +223,8 @@ fn has_losses(copier: &Copier<'_>, target: &Repository) -> Result<bool, Failure>
 
 fn open_target(args: &Args, context: &Context, source: &Repository) -> Result<Repository, Failure> {
     let choice = context.other_repository(&args.to, &args.other)?;
-    let paths = context.local_paths()?;
-    let target = opening::chosen(context, &choice, paths, Role::Restorer).map_err(|failure| match failure
+    let target = opening::chosen(context, &choice, Role::Restorer).map_err(|failure| {
+        match failure
         .kind()
     {
         ErrorKind::NoRepository => {
@@ -235,6 +235,7 @@ fn open_target(args: &Args, context: &Context, source: &Repository) -> Result<Re
             "name its own key with --other-identity, --other-passphrase-file or --other-passphrase-command",
         ),
         _ => failure,
+    }
     })?;
     target.keyring().need(Role::Maintainer, "listing existing copies")?;
     if target.client().location() == source.client().location() {

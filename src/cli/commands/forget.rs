@@ -17,7 +17,7 @@ use crate::retention::{Request, forget};
 use crate::settings::retention::RetentionSettings;
 use crate::settings::values::{parse_duration, parse_host};
 use crate::text::format;
-use crate::text::table::{Shrink, Table};
+use crate::text::table::Table;
 
 /// Forget snapshots by a policy, or by name
 ///
@@ -152,13 +152,7 @@ pub fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &Request
         let schema = "lifeboat.forget/1";
         return output.document(&object! { schema, dry_run: is_dry_run, forgotten: count, groups });
     }
-    let mut table = Table::new()
-        .words("ID", Shrink::Never)
-        .words("TIME", Shrink::Never)
-        .words("HOST", Shrink::End)
-        .words("OF", Shrink::End)
-        .words("", Shrink::Never)
-        .words("WHY", Shrink::End);
+    let mut table = Table::of("ID  TIME  HOST…  OF…    WHY…");
     for plan in plans {
         let of = plan.group.job.clone().unwrap_or_else(|| format::paths(&plan.group.sources));
         for line in document(plan).snapshots {

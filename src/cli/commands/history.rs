@@ -1,7 +1,7 @@
 //! `lifeboat history`: lists the versions of one file.
 
 use std::os::unix::ffi::OsStrExt as _;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use crate::app::browsing::Opened;
 use crate::app::choosing::{FilterArgs, path_of};
@@ -11,6 +11,7 @@ use crate::base::role::Role;
 use crate::browse::history::{Change, Version, history};
 use crate::browse::path::SnapPath;
 use crate::browse::row::{encode_path, kind_word};
+use crate::database::manifest::layout::joined;
 use crate::repo::tree::EntryKind;
 use crate::sys::exact_path;
 use crate::sys::file::absolute;
@@ -84,14 +85,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
 
 /// The absolute form of `typed`, without `..`. The file may be gone, so the file system is not asked.
 fn whole(typed: &Path) -> PathBuf {
-    let mut path = PathBuf::new();
-    for name in absolute(typed).components() {
-        match name {
-            Component::ParentDir => _ = path.pop(),
-            name => path.push(name),
-        }
-    }
-    path
+    joined(Path::new(""), absolute(typed))
 }
 
 /// The command that restores `version` into a new directory, where it overwrites nothing.

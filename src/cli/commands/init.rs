@@ -218,7 +218,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let model = match &args.like {
         Some(url) => {
             let like = context.other_repository(url, &args.other)?;
-            Some(opening::chosen(context, &like, context.local_paths()?, Role::Writer)?)
+            Some(opening::chosen(context, &like, Role::Writer)?)
         }
         None => None,
     };

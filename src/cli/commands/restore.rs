@@ -21,7 +21,7 @@ use crate::base::budget::Budget;
 use crate::base::monitor::Silent;
 use crate::base::role::Role;
 use crate::browse::reading::Reading;
-use crate::cli::values::{OwnerMap, Words, one_of, parse_owner_map, parse_snapshot_path};
+use crate::cli::values::{Words, one_of, parse_owner_map, parse_snapshot_path};
 use crate::cli::warm_up;
 use crate::cli::warm_up::ColdArgs;
 use crate::notifying::{self, Activity};
@@ -222,11 +222,11 @@ pub struct OwnerArgs {
 
     /// Give files of user FROM to TO, each a name or a number; may be given several times
     #[arg(long, value_name = "FROM:TO", value_parser = parse_owner_map)]
-    pub map_user: Vec<OwnerMap>,
+    pub map_user: Vec<(String, String)>,
 
     /// Give files of group FROM to TO, each a name or a number; may be given several times
     #[arg(long, value_name = "FROM:TO", value_parser = parse_owner_map)]
-    pub map_group: Vec<OwnerMap>,
+    pub map_group: Vec<(String, String)>,
 
     /// Restore no extended attributes, which include ACLs
     #[arg(long)]
@@ -368,7 +368,6 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
 }
 
 fn owner_policy(owners: &OwnerArgs) -> OwnerPolicy {
-    let pairs = |maps: &[OwnerMap]| maps.iter().map(|map| (map.from.clone(), map.to.clone())).collect();
     let mode = if owners.no_owner {
         OwnerMode::None
     } else if owners.numeric_owner {
@@ -376,7 +375,7 @@ fn owner_policy(owners: &OwnerArgs) -> OwnerPolicy {
     } else {
         OwnerMode::ByName
     };
-    OwnerPolicy { mode, users: pairs(&owners.map_user), groups: pairs(&owners.map_group) }
+    OwnerPolicy { mode, users: owners.map_user.to_vec(), groups: owners.map_group.to_vec() }
 }
 
 fn options(args: &Args, state_dir: PathBuf, snapshot: &Snapshot) -> RestoreOptions {

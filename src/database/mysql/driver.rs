@@ -2,6 +2,7 @@
 
 use crate::database::client::Source;
 use crate::database::driver::{Ability, Daemon, Driver, Facts, Greeting, Query};
+use crate::database::mysql::MYSQL_TABLES;
 use crate::database::mysql::daemon::Mysql;
 use crate::database::restore::{Restore, RestoreError};
 use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
@@ -30,6 +31,7 @@ impl Driver for Mysql {
             clients,
             password_variable: Some("MYSQL_PWD"),
             common: &[],
+            table_count: MYSQL_TABLES,
             dialect: Some((Engine::Mysql, "1")),
             half_loaded: Some(
                 "the database may now have the dump's tables, and lack triggers, views or routines",

@@ -7,6 +7,7 @@ use crate::database::client::Source;
 use crate::database::driver::{Ability, Daemon, Driver, Facts, Greeting, Query};
 use crate::database::postgres::daemon::Postmaster;
 use crate::database::postgres::load::ALL_COMMON;
+use crate::database::postgres::records::POSTGRES_TABLES;
 use crate::database::restore::{Restore, RestoreError};
 use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
 use crate::repo::snapshot::engine::Engine;
@@ -35,6 +36,7 @@ impl Driver for Postgres {
             clients: &[],
             password_variable: Some("PGPASSWORD"),
             common: &ALL_COMMON,
+            table_count: POSTGRES_TABLES,
             dialect: Some((Engine::Postgres, "t")),
             half_loaded: None,
             greeting: Some(Greeting {

@@ -15,7 +15,7 @@ use crate::rescue::record::{Problem, Rehearsal, Tested, Verdict};
 use crate::sys::clock::SystemClock;
 use crate::text::escape;
 use crate::text::format;
-use crate::text::table::{Shrink, Table};
+use crate::text::table::Table;
 
 /// The space needed by all plans combined, and the space available, per destination.
 pub fn space(plans: &[&Plan]) -> Vec<Space> {
@@ -40,9 +40,7 @@ pub fn plan(target: &str, hosts: &[Host], plans: &[&Plan], context: &Context) ->
         }
         return Ok(());
     }
-    let mut table = Table::new().words("JOB", Shrink::Never).words("SNAPSHOT", Shrink::Never);
-    table = table.words("DATA OF", Shrink::Never).numbers("AGE").numbers("FILES").numbers("SIZE");
-    table = table.numbers("DUMPS").numbers("OVERWRITES");
+    let mut table = Table::of("JOB  SNAPSHOT  DATA OF  #AGE  #FILES  #SIZE  #DUMPS  #OVERWRITES");
     for host in hosts {
         for job in &host.jobs {
             job.snapshots.iter().for_each(|own| table.row(row(job, own, host.plan.as_ref())));

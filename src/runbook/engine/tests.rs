@@ -1,7 +1,6 @@
 //! Runs of small runbooks, to their ends and over crashes, with hands that only note what they are told.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 

@@ -33,11 +33,7 @@ pub(super) fn plan(
     Ok(Planned {
         origin: origin.to_owned(),
         create: vec![command(&["snapshot", "-r", &from, &to])],
-        remove: vec![Removal {
-            while_there: Some(place.clone()),
-            while_mounted: None,
-            argv: command(&["delete", &to]),
-        }],
+        remove: vec![Removal::if_there(&place, command(&["delete", &to]))],
         place,
         missing: nested(origin, &from, runner)?,
     })

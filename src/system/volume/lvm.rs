@@ -74,11 +74,7 @@ pub(super) fn plan(
                 argv: command(&["umount", &point]),
             },
             snapshot.remove.remove(0),
-            Removal {
-                while_there: Some(place.clone()),
-                while_mounted: None,
-                argv: command(&["rmdir", &point]),
-            },
+            Removal::if_there(&place, command(&["rmdir", &point])),
         ],
         // A bind mount shows only one directory of the volume.
         place: place.components().chain(mount.root.components().skip(1)).collect(),
@@ -107,7 +103,7 @@ fn of_device(device: &Path, name: &str, size: &str, runner: &dyn Runner) -> Resu
     Ok(Planned {
         origin: device.to_owned(),
         create: vec![command(&create)],
-        remove: vec![Removal { while_there: Some(place.clone()), while_mounted: None, argv }],
+        remove: vec![Removal::if_there(&place, argv)],
         place,
         missing: Vec::new(),
     })

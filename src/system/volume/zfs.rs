@@ -20,11 +20,7 @@ pub(super) fn plan(source: &Path, name: &str, runner: &dyn Runner) -> Result<Pla
     Ok(Planned {
         origin: point.clone(),
         create: vec![command(&["zfs", "snapshot", &snapshot])],
-        remove: vec![Removal {
-            while_there: Some(place.clone()),
-            while_mounted: None,
-            argv: command(&["zfs", "destroy", &snapshot]),
-        }],
+        remove: vec![Removal::if_there(&place, command(&["zfs", "destroy", &snapshot]))],
         place,
         missing: Vec::new(),
     })

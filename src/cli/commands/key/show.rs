@@ -93,11 +93,7 @@ pub fn list(context: &Context) -> CommandResult {
 
 fn show(context: &Context, slots: &[Slot]) -> CommandResult {
     let has_groups = slots.iter().any(|slot| slot.group.is_some());
-    let mut table = Table::new()
-        .words("", Shrink::Never)
-        .words("SLOT", Shrink::Never)
-        .words("ROLE", Shrink::Never)
-        .words("LABEL", Shrink::End);
+    let mut table = Table::of("  SLOT  ROLE  LABEL…");
     if has_groups {
         table = table.words("GROUP", Shrink::End);
     }

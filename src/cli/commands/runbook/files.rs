@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
-use serde::Serialize;
-
 use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::published::Row;
 use crate::app::{choosing, opening};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
@@ -30,13 +29,6 @@ pub struct FetchArgs {
     pub force: bool,
     #[command(flatten)]
     pub place: DirArgs,
-}
-
-#[derive(Serialize)]
-struct Row {
-    name: String,
-    version: u64,
-    is_new: bool,
 }
 
 pub fn publish(args: &NamesArgs, context: &Context) -> CommandResult {
@@ -73,10 +65,7 @@ pub fn publish(args: &NamesArgs, context: &Context) -> CommandResult {
     if context.output.json {
         return context.output.document(&object! { schema: "lifeboat.runbook-publish/1", runbooks: rows });
     }
-    for row in &rows {
-        let what = if row.is_new { "published as" } else { "is unchanged:" };
-        context.output.note(&format!("{} {what} version {}", row.name, row.version));
-    }
+    rows.iter().for_each(|row| context.output.note(&row.sentence()));
     Ok(Outcome::Done)
 }
 
