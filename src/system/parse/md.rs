@@ -2,21 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::system::model::storage::Raid;
+use crate::system::model::storage::{Raid, RaidMember};
 use crate::system::parse::text;
 
-/// A member in mdadm's output.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Member {
-    pub node: String,
-    /// The member's position in the array; `None` for a spare.
-    pub role: Option<u32>,
-    /// `sync`, `spare`, `faulty`…
-    pub state: String,
-}
-
 /// Reads the variables of `--export` and the table of `--detail`; members are identified by node.
-pub fn parse(export: &str, detail: &str) -> Option<(Raid, Vec<Member>)> {
+pub fn parse(export: &str, detail: &str) -> Option<Raid> {
     let variables: BTreeMap<String, String> = text::assignments(export).into_iter().collect();
     let get = |key: &str| variables.get(key).cloned().filter(|value| !value.is_empty());
     let fields: BTreeMap<String, String> = detail
@@ -26,7 +16,7 @@ pub fn parse(export: &str, detail: &str) -> Option<(Raid, Vec<Member>)> {
         .collect();
     let field = |key: &str| fields.get(key).cloned();
     let members = members(&variables, detail);
-    let raid = Raid {
+    Some(Raid {
         uuid: get("MD_UUID").or_else(|| field("UUID"))?,
         name: get("MD_NAME").or_else(|| field("Name").map(|name| first_word(&name))),
         level: get("MD_LEVEL").or_else(|| field("Raid Level"))?,
@@ -41,22 +31,21 @@ pub fn parse(export: &str, detail: &str) -> Option<(Raid, Vec<Member>)> {
         layout: field("Layout"),
         bitmap: field("Intent Bitmap").map(|place| place.to_ascii_lowercase()),
         state: field("State").map(|state| state.trim_end_matches([' ', ',']).to_owned()),
-        members: Vec::new(),
-    };
-    Some((raid, members))
+        members,
+    })
 }
 
 /// Merges the members from both outputs. Only the `--detail` table has their full state.
-fn members(variables: &BTreeMap<String, String>, detail: &str) -> Vec<Member> {
-    let mut members: Vec<Member> = Vec::new();
+fn members(variables: &BTreeMap<String, String>, detail: &str) -> Vec<RaidMember> {
+    let mut members: Vec<RaidMember> = Vec::new();
     for (key, value) in variables {
         let Some(stem) = key.strip_prefix("MD_DEVICE_").and_then(|rest| rest.strip_suffix("_DEV")) else {
             continue;
         };
         let role = variables.get(&format!("MD_DEVICE_{stem}_ROLE"));
         let state = if role.is_some_and(|role| role == "spare") { "spare" } else { "sync" };
-        members.push(Member {
-            node: value.clone(),
+        members.push(RaidMember {
+            device: value.clone(),
             role: role.and_then(|role| role.parse().ok()),
             state: state.to_owned(),
         });
@@ -72,12 +61,12 @@ fn members(variables: &BTreeMap<String, String>, detail: &str) -> Vec<Member> {
             ["active", "sync", ..] => "sync".to_owned(),
             other => other.join(" "),
         };
-        match members.iter_mut().find(|member| member.node == *node) {
+        match members.iter_mut().find(|member| member.device == *node) {
             Some(member) => member.state = state,
-            None => members.push(Member { node: (*node).to_owned(), role: role.parse().ok(), state }),
+            None => members.push(RaidMember { device: (*node).to_owned(), role: role.parse().ok(), state }),
         }
     }
-    members.sort_by_key(|member| (member.role.unwrap_or(u32::MAX), member.node.clone()));
+    members.sort_by_key(|member| (member.role.unwrap_or(u32::MAX), member.device.clone()));
     members
 }
 
@@ -123,7 +112,8 @@ mod tests {
             \x20      0       8        1        0      active sync   /dev/sda1\n\
        1       8       17        1      active sync   /dev/sdb1\n\
             \x20      3       8       49        2      faulty   /dev/sdc1\n";
-        let (raid, members) = parse(export, detail).unwrap();
+        let raid = parse(export, detail).unwrap();
+        let members = &raid.members;
         assert_eq!(
             (raid.level.as_str(), raid.devices, raid.spares, raid.chunk_bytes),
             ("raid5", 3, 1, 512 << 10)
@@ -133,7 +123,7 @@ mod tests {
             (Some("left-symmetric"), Some("internal"))
         );
         assert_eq!(raid.state.as_deref(), Some("clean, degraded"));
-        let order: Vec<&str> = members.iter().map(|member| member.node.as_str()).collect();
+        let order: Vec<&str> = members.iter().map(|member| member.device.as_str()).collect();
         assert_eq!(order, ["/dev/sda1", "/dev/sdb1", "/dev/sdc1", "/dev/sdd1"]);
         assert_eq!((members[2].state.as_str(), members[3].role), ("faulty", None));
         assert_eq!(parse("", detail), None);

@@ -73,6 +73,12 @@ pub struct Removal {
     pub argv: Vec<String>,
 }
 
+impl Removal {
+    fn if_there(place: &Path, argv: Vec<String>) -> Self {
+        Self { while_there: Some(place.to_owned()), while_mounted: None, argv }
+    }
+}
+
 /// A snapshot that cannot be made or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum VolumeError {

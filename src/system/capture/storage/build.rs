@@ -7,7 +7,7 @@ use crate::system::capture::storage::keys;
 use crate::system::model::storage::content::{Content, FileSystem, Luks, SwapArea};
 use crate::system::model::storage::mounts::Mount;
 use crate::system::model::storage::{
-    Device, DeviceKind, Disk, LogicalVolume, Loop, Opened, Partition, RaidMember, Storage,
+    Device, DeviceKind, Disk, LogicalVolume, Loop, Opened, Partition, Storage,
 };
 use crate::system::parse::lsblk::Block;
 use crate::system::parse::{lvm, md};
@@ -84,16 +84,13 @@ fn kind(facts: &Facts, keys: &Keys, block: &Block) -> DeviceKind {
         },
         "mpath" => DeviceKind::Multipath { name: block.name.clone() },
         _ if is_raid(block) => match facts.raids.get(&block.kname) {
-            Some((raid, members)) => {
-                let member = |one: &md::Member| RaidMember {
-                    device: facts
-                        .block_of(&one.node)
-                        .map_or_else(|| one.node.clone(), |block| keys[&block.kname].clone()),
-                    role: one.role,
-                    state: one.state.clone(),
-                };
+            Some(raid) => {
                 let mut raid = raid.clone();
-                raid.members = members.iter().map(member).collect();
+                for member in &mut raid.members {
+                    if let Some(block) = facts.block_of(&member.device) {
+                        member.device.clone_from(&keys[&block.kname]);
+                    }
+                }
                 DeviceKind::Raid(raid)
             }
             None => DeviceKind::Other { name: block.kind.clone() },

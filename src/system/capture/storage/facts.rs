@@ -7,7 +7,6 @@ use crate::system::model::storage::content::{FileSystem, Luks, PartitionTable, P
 use crate::system::model::storage::mounts::{CrypttabEntry, FstabEntry, Mount, Swap};
 use crate::system::parse::lsblk::Block;
 use crate::system::parse::lvm::Listed;
-use crate::system::parse::md::Member;
 use crate::system::parse::mounts::Usage;
 use crate::system::parse::sfdisk::Dumped;
 
@@ -26,7 +25,7 @@ pub struct Facts {
     /// Disks whose first sector contains GRUB.
     pub grub: BTreeSet<String>,
     pub tables: BTreeMap<String, (PartitionTable, Vec<Dumped>)>,
-    pub raids: BTreeMap<String, (Raid, Vec<Member>)>,
+    pub raids: BTreeMap<String, Raid>,
     pub luks: BTreeMap<String, Luks>,
     pub file_systems: BTreeMap<String, FileSystem>,
     /// Physical volumes, by node.
@@ -63,7 +62,7 @@ impl Facts {
 
     /// Follows every name that is used for a device: LVM, mdadm and fstab may take any link that udev has made.
     pub fn follow(&mut self, read_link: impl Fn(&str) -> Option<String>) {
-        let members = self.raids.values().flat_map(|(_, members)| members).map(|one| &one.node);
+        let members = self.raids.values().flat_map(|raid| &raid.members).map(|one| &one.device);
         let nodes = members
             .chain(self.physical.iter().map(|(node, _)| node))
             .chain(self.mounts.iter().map(|one| &one.source))

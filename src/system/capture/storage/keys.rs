@@ -57,7 +57,7 @@ fn key(facts: &Facts, block: &Block, parent: Option<&str>) -> String {
         },
         "mpath" => format!("mpath:{}", block.name),
         _ if is_raid(block) => {
-            let known = facts.raids.get(kname).map(|(raid, _)| raid.uuid.clone());
+            let known = facts.raids.get(kname).map(|raid| raid.uuid.clone());
             // Members also contain the array's UUID.
             let member = || facts.blocks.iter().find(|one| block.parents.contains(&one.kname));
             let reported = || member().and_then(|one| md::uuid(&facts.column(one, "uuid")?));
