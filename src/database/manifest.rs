@@ -15,18 +15,8 @@ pub const FILE: &str = "manifest.json";
 pub const SCHEMA: &str = "lifeboat.database/1";
 /// The manifest's role among the attachment's files.
 pub const ROLE: &str = "manifest";
-
-/// Counts PostgreSQL's tables, excluding temporary tables and those owned by extensions.
-pub const POSTGRES_TABLES: &str = "SELECT count(*) FROM pg_class c \
-    WHERE relkind IN ('r', 'p') AND relpersistence <> 't' \
-    AND relnamespace::regnamespace::text NOT IN ('pg_catalog', 'information_schema') \
-    AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e')";
-
-/// Counts MySQL's tables in the current database, excluding the marker table created by a load.
-pub const MYSQL_TABLES: &str = "SELECT COUNT(*) FROM information_schema.tables \
-    WHERE table_schema = DATABASE() \
-    AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') \
-    AND table_name <> 'lifeboat_loaded'";
+/// The detail with the directories of tablespaces, one on each line.
+pub const OUTER_DIRECTORIES: &str = "tablespace_directories";
 
 /// The origin of a dump, and the expected results of queries on a restored database.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -64,10 +54,9 @@ pub struct Database {
 }
 
 impl Database {
-    /// The total row count of all tables.
-    pub fn rows(&self) -> u64 {
-        let is_of_rows = |query: &str| query != POSTGRES_TABLES && query != MYSQL_TABLES;
-        let counts = self.expect.iter().filter(|(query, _)| is_of_rows(query));
+    /// The total row count of all tables, without the answer to the query `table_count`.
+    pub fn rows(&self, table_count: &str) -> u64 {
+        let counts = self.expect.iter().filter(|(query, _)| *query != table_count);
         counts.filter_map(|(_, count)| count.parse().ok()).fold(0, u64::saturating_add)
     }
 }

@@ -36,7 +36,7 @@ use std::io::Read;
 
 use crate::database::caveats;
 use crate::database::client::{Source, fault, file};
-use crate::database::manifest::{Database, MYSQL_TABLES, Manifest};
+use crate::database::manifest::{Database, Manifest};
 use crate::database::mysql::exact::Moment;
 use crate::database::mysql::schema::Schema;
 use crate::database::mysql::script::unescaped;
@@ -47,6 +47,12 @@ use crate::database::spec::{Server, file_name};
 use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
 use crate::repo::snapshot::engine::Engine;
 use crate::sys::command::Invocation;
+
+/// Counts MySQL's tables in the current database, excluding the marker table created by a load.
+const MYSQL_TABLES: &str = "SELECT COUNT(*) FROM information_schema.tables \
+    WHERE table_schema = DATABASE() \
+    AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') \
+    AND table_name <> 'lifeboat_loaded'";
 
 /// Options common to all table and program dumps.
 const SETTINGS: [&str; 6] = [

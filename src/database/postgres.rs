@@ -28,8 +28,8 @@ use std::io::Read as _;
 use serde::Deserialize;
 
 use crate::database::client::{Source, fault, file};
-use crate::database::manifest::{Database, Manifest};
-use crate::database::postgres::daemon::{CLUSTER_FACTS, TABLESPACES};
+use crate::database::manifest::{Database, Manifest, OUTER_DIRECTORIES};
+use crate::database::postgres::daemon::CLUSTER_FACTS;
 use crate::database::postgres::records::Caveats;
 use crate::database::postgres::roles::Globals;
 use crate::database::postgres::session::Session;
@@ -319,7 +319,7 @@ impl Source {
         into.version = Some(cluster.version);
         into.details.insert("system_identifier".into(), cluster.system);
         into.details.extend(cluster.directory.map(|path| ("data_directory".to_owned(), path)));
-        let facts = CLUSTER_FACTS.into_iter().zip(cluster.facts).chain([(TABLESPACES, cluster.spaces)]);
+        let facts = CLUSTER_FACTS.into_iter().zip(cluster.facts).chain([(OUTER_DIRECTORIES, cluster.spaces)]);
         into.details.extend(facts.filter_map(|(name, value)| Some((name.to_owned(), value?))));
         let groups = self.groups(cluster.databases, sink)?;
         if self.spec.globals {

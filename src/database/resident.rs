@@ -7,7 +7,7 @@
 use crate::base::hex;
 use crate::database::driver::{Daemon, Revival};
 use crate::database::engines;
-use crate::database::postgres::daemon::TABLESPACES;
+use crate::database::manifest::OUTER_DIRECTORIES;
 use crate::database::restore::Target;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::system::action::task::{DumpTask, Task};
@@ -36,7 +36,7 @@ pub fn directory(dump: &Attachment) -> Option<&str> {
 pub fn torn(dump: &Attachment) -> Vec<String> {
     let Some(data) = directory(dump).map(escape::glob) else { return Vec::new() };
     let kept = ["*.conf", "conf.d", "*.crt", "*.key", "*.pem"].map(|pattern| format!("!{data}/{pattern}"));
-    let spaces = dump.details.get(TABLESPACES).into_iter().flat_map(|all| all.lines());
+    let spaces = dump.details.get(OUTER_DIRECTORIES).into_iter().flat_map(|all| all.lines());
     [format!("{data}/*")].into_iter().chain(kept).chain(spaces.map(escape::glob)).collect()
 }
 

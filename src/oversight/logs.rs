@@ -5,8 +5,7 @@ use std::fs;
 
 use crate::app::context::Context;
 use crate::app::exit::Failure;
-use crate::database::cluster::archiver::{ADDRESSES, DIRECTORY, address, missing_store};
-use crate::database::cluster::configuration::{lines, setting};
+use crate::database::cluster::archiver::{ADDRESSES, DIRECTORY, address, is_turned_off, missing_store};
 use crate::database::manifest::layout::Layout;
 use crate::health::logs::{Note, look, new_note};
 use crate::health::picture::LogHealth;
@@ -70,13 +69,7 @@ fn archiver_fault(context: &Context, note: &Note) -> Option<String> {
     if system_of(data).ok()? != note.bases.last()?.system {
         return Some("the data directory holds another cluster than the last backup; make a new one".into());
     }
-    // `wal setup` writes this file, and it has the last word.
-    let text = fs::read(data.join("postgresql.auto.conf")).unwrap_or_default();
-    let settings: BTreeMap<String, String> = lines(&text).filter_map(setting).collect();
-    let is = |name: &str, is_it: fn(&str) -> bool| settings.get(name).is_some_and(|value| is_it(value));
-    if is("archive_mode", |mode| mode == "off")
-        || is("archive_command", |command| !command.contains("lifeboat"))
-    {
+    if is_turned_off(data) {
         return Some("the server does not archive its WAL with Lifeboat".into());
     }
     job.database.iter().find(|one| one.name == note.health.name && one.container.is_none())?;

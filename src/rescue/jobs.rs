@@ -84,8 +84,9 @@ fn places(dump: &Attachment) -> Vec<Vec<String>> {
         return Vec::new();
     };
     let address = ["host", "socket", "port"].map(|name| dump.details.get(name).cloned().unwrap_or_default());
-    // Every PostgreSQL server has a `postgres` database. It is loaded in place, so it is not a clash.
-    let names = dump.files.iter().filter(|file| file.role == "dump" && file.subject != "postgres");
+    // What every server has is loaded in place, so it is not a clash.
+    let common = dump.engine().map_or(&[][..], |engine| engines::facts(engine).common);
+    let names = dump.files.iter().filter(|file| file.role == "dump" && !common.contains(&&*file.subject));
     let place = |name: &String| [&[server.to_owned()], &address[..], slice::from_ref(name)].concat();
     names.map(|file| place(&file.subject)).collect()
 }

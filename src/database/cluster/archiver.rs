@@ -4,11 +4,14 @@
 //! its keys. So it gets a directory `lifeboat` among its own files: a script, the repository's address, and a
 //! key that needs no passphrase. Base backups carry that directory, so a recovered server has it too.
 
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
 use crate::database::client::Source;
+use crate::database::cluster::configuration::{lines, setting};
 use crate::database::manifest::layout::Layout;
 use crate::database::postgres::psql;
 use crate::repo::snapshot::attachment::ContributeError;
@@ -119,4 +122,13 @@ impl Source {
     pub fn finish_segment(&self) -> Result<String, ContributeError> {
         self.sql("SELECT pg_walfile_name(pg_switch_wal()) FROM pg_create_restore_point('lifeboat wal setup')")
     }
+}
+
+/// Whether the settings in the data directory `data` keep its server from archiving with Lifeboat.
+pub fn is_turned_off(data: &Path) -> bool {
+    // `wal setup` writes this file, and it has the last word.
+    let text = fs::read(data.join("postgresql.auto.conf")).unwrap_or_default();
+    let settings: BTreeMap<String, String> = lines(&text).filter_map(setting).collect();
+    settings.get("archive_mode").is_some_and(|mode| mode == "off")
+        || settings.get("archive_command").is_some_and(|command| !command.contains("lifeboat"))
 }

@@ -16,9 +16,6 @@ const POSTGRES_OWN: usize = 3;
 /// What a dump of PostgreSQL records of its cluster, in the order in which `resident.sh` takes it.
 pub const CLUSTER_FACTS: [&str; 5] = ["superuser", "template_encoding", "collate", "ctype", "data_checksums"];
 
-/// The detail with the directories of tablespaces, one on each line.
-pub const TABLESPACES: &str = "tablespace_directories";
-
 /// PostgreSQL's program directories, as the text before and after the major version.
 const POSTGRES_HOMES: [(&str, &str); 2] = [("/usr/lib/postgresql/", "/bin"), ("/usr/pgsql-", "/bin")];
 

@@ -14,10 +14,16 @@ use std::thread;
 
 use crate::database::caveats;
 use crate::database::client::fault;
-use crate::database::manifest::{Database, POSTGRES_TABLES};
+use crate::database::manifest::Database;
 use crate::database::postgres::session::Session;
 use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
 use crate::system::action::contents::{self, Contents};
+
+/// Counts PostgreSQL's tables, excluding temporary tables and those owned by extensions.
+pub const POSTGRES_TABLES: &str = "SELECT count(*) FROM pg_class c \
+    WHERE relkind IN ('r', 'p') AND relpersistence <> 't' \
+    AND relnamespace::regnamespace::text NOT IN ('pg_catalog', 'information_schema') \
+    AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e')";
 
 /// `pg_dump` options that choose objects, and thereby leave out large objects unless those are asked for.
 const CHOOSING: [&str; 7] = ["--table", "--schema", "--extension", "-t", "-n", "-s", "-e"];

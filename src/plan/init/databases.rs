@@ -125,10 +125,11 @@ pub(super) fn add(context: &Context<'_>, draft: &mut Draft) {
 
 /// A commented-out example verification, since only the user knows what a dump should contain.
 fn query(dump: &Attachment) -> Option<String> {
-    let (engine, expect) = engines::facts(dump.engine()?).dialect?;
+    let facts = engines::facts(dump.engine()?);
+    let (engine, expect) = facts.dialect?;
     let database = dump.details.get("path").filter(|_| engine.is_embedded());
     let mut subject = dump.files.iter().filter(|file| file.role == "dump").map(|file| &file.subject);
-    let database = database.or(subject.rfind(|name| name.as_str() != "postgres"));
+    let database = database.or(subject.rfind(|name| !facts.common.contains(&name.as_str())));
     Some(format!(
         r#"[[component.databases.verify]]
 kind = "sql"

@@ -3,9 +3,10 @@
 //! The counts in the manifest come first, because they are quick and show what a dump lacks altogether. The
 //! loaded data are printed by `psql` and not by `pg_dump`, which refuses servers newer than itself.
 
-use crate::database::manifest::{Database, POSTGRES_TABLES};
+use crate::database::manifest::Database;
 use crate::database::postgres::load::major;
 use crate::database::postgres::records;
+use crate::database::postgres::records::POSTGRES_TABLES;
 use crate::database::postgres::roles::literal;
 use crate::database::restore::{Restore, Stages};
 use crate::repo::snapshot::attachment::AttachedFile;
