@@ -14,6 +14,7 @@ use crate::repo::wal::locate::Stop;
 use crate::system::action::task::{DumpTask, Task};
 use crate::system::action::{Action, CommandLine, Stage, Stdin};
 use crate::system::container::inside::Inside;
+use crate::system::script::script;
 
 /// The longest name to which a temporary suffix can be added: servers allow 63 bytes.
 const STAGED_MAX_BYTES: usize = 44;
@@ -115,8 +116,7 @@ impl Target {
 
     /// Fails unless `command`, which reads no input, prints exactly `text`.
     pub fn must_print(&self, command: &CommandLine, text: &str) -> CommandLine {
-        let script = "expected=$1; shift; found=$(\"$@\") || exit 1; [ \"$found\" = \"$expected\" ] || \
-                      { shift $(($# - 1)); echo \"expected $expected, found $found: $1\" >&2; exit 1; }";
+        let script = script!("restore/expect.sh");
         let words: Vec<&str> = std::iter::once(text).chain(command.argv.iter().map(String::as_str)).collect();
         let mut whole = self.script(script, &words);
         (whole.user, whole.env) = (command.user.clone(), command.env.clone());
@@ -138,6 +138,7 @@ pub struct Restore<'a> {
     pub engine: Engine,
     /// The databases that every server of the engine has.
     pub common: &'a [&'a str],
+    pub table_count: &'static str,
 }
 
 impl Restore<'_> {
@@ -170,7 +171,7 @@ impl Restore<'_> {
             programs: self.target.bin_dir.clone(),
             // A partial load would block a retry, unless it may be replaced or used a temporary name.
             repeatable: self.target.replace || self.engine.has_server(),
-            rows: compared.map(Database::rows),
+            rows: compared.map(|database| database.rows(self.table_count)),
             needs: needs.iter().map(|need| need.id(name)).collect(),
             dump: Some(DumpTask { name: name.clone(), task: task.clone() }),
             ..Action::new(task.id(name), title, Stage::Databases, commands)

@@ -32,9 +32,7 @@ pub const COMPONENT: &str = "sandbox";
 /// temporary directories that stay readable.
 const HOLD: &str = script!("sandbox/hold.sh");
 /// A shell test that the file system mounted at `$0` is the image `$1` and not something else.
-const MOUNTED: &str = "{ at=$(findmnt -nvro SOURCE --mountpoint \"$0\" | tail -n 1) && test -n \"$at\" && \
-                       test \"$(cat \"/sys/class/block/${at##*/}/loop/backing_file\")\" = \
-                       \"$(readlink -f \"$1\")\"; }";
+const MOUNTED: &str = script!("sandbox/mounted.sh").trim_ascii();
 /// How long to wait for the namespaces to shut down.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 /// Capabilities that commands in a sandbox never have, not even as root.
@@ -102,8 +100,7 @@ impl Confinement {
         words.extend(["--mount", "--net", "--pid", "--uts", "--ipc", "--wd=/", "--"]);
         let mut words: Vec<String> = words.into_iter().map(str::to_owned).collect();
         if let Some(root) = chroot {
-            let script = "for dir in dev proc sys run tmp; do [ -d \"$0/$dir\" ] || mkdir \"$0/$dir\"; \
-                 mountpoint -q \"$0/$dir\" || mount --bind \"/$dir\" \"$0/$dir\"; done; exec \"$@\"";
+            let script = script!("sandbox/bind.sh");
             words.extend(["/bin/sh", "-c", script, root].map(str::to_owned));
         }
         words.extend(["setpriv".to_owned(), format!("--bounding-set={WITHOUT}"), "--".to_owned()]);

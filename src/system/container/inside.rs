@@ -13,24 +13,16 @@ use crate::repo::snapshot::attachment::Attachment;
 use crate::sys::command::Invocation;
 use crate::system::container::{self, ContainerError, Runtime};
 use crate::system::model::containers::Container;
+use crate::system::script::script;
 
 /// The variables in which a load's password may arrive.
 const PASSWORDS: [&str; 3] = ["PGPASSWORD", "MYSQL_PWD", "REDISCLI_AUTH"];
 
 /// Takes user and password from the variables of the official images, then runs its arguments.
-const ENTER: &str = r#"own() { eval "v=\${$1-} f=\${$1_FILE-}"; [ -n "$v" ] || [ ! -r "$f" ] || v=$(cat -- "$f"); [ -n "$v" ]; }
-[ -n "${PGUSER-}" ] || { own POSTGRES_USER || v=postgres; export PGUSER="$v"; }
-[ -n "${PGPASSWORD-}" ] || ! own POSTGRES_PASSWORD || export PGPASSWORD="$v"
-[ -n "${MYSQL_PWD-}" ] || ! { own MARIADB_ROOT_PASSWORD || own MYSQL_ROOT_PASSWORD; } || export MYSQL_PWD="$v"
-exec "$@""#;
+const ENTER: &str = script!("inside/enter.sh").trim_ascii();
 
 /// Runs its arguments, without the options that pass on a variable which is not set.
-const ONLY_SET: &str = r#"for word; do
-  shift
-  case $word in --env=*=*) ;; --env=*) printenv "${word#--env=}" > /dev/null || continue ;; esac
-  set -- "$@" "$word"
-done
-exec "$@""#;
+const ONLY_SET: &str = script!("inside/only_set.sh").trim_ascii();
 
 /// The container in which a database's programs run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

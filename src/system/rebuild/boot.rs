@@ -15,6 +15,7 @@ use crate::system::rebuild::identity::{step, uuid_of};
 use crate::system::rebuild::inspect::Inspection;
 use crate::system::rebuild::request::Rebuild;
 use crate::system::rebuild::stack::Stack;
+use crate::system::script::script;
 
 /// Directories that are bind-mounted below the new root.
 const BOUND: &[&str] = &["/dev", "/proc", "/sys", "/run"];
@@ -23,23 +24,17 @@ const EFI_DIRECTORY: &str = "/boot/efi";
 
 /// Makes the swap file `$0` of `$1` bytes, which backups leave out, unless its disk is left out too. btrfs swaps only
 /// to a file that it does not copy on writes.
-const SWAP_FILE: &str = r#"set -e; [ ! -e "$0" ] && [ -d "${0%/*}/" ] || exit 0
-umask 077; new=$0.lifeboat; rm -f "$new"; : > "$new"; chattr +C "$new" 2> /dev/null || true
-fallocate -l "$1" "$new" || head -c "$1" /dev/zero > "$new"
-mkswap "$new" > /dev/null; mv "$new" "$0""#;
+const SWAP_FILE: &str = script!("boot/swap_file.sh").trim_ascii();
 
 /// With `MODULES=dep`, the drivers would be those for the rescue system's loop device.
-const FOR_ANY_HARDWARE: &str = r#"file=/etc/initramfs-tools/conf.d/zz-lifeboat; trap 'rm -f "$file"' EXIT
-! grep -rqs '^MODULES=dep' /etc/initramfs-tools /usr/share/initramfs-tools/conf.d || echo MODULES=most > "$file"
-update-initramfs -u -k all"#;
+const FOR_ANY_HARDWARE: &str = script!("boot/any_hardware.sh").trim_ascii();
 
 /// Writes `$2` for the device `$1` in the file `$0`. Unless udev runs, grub-mkconfig names the rescue system's device.
 const ROOT_BY_NAME: &str =
     r#"for node in "$1" "$(readlink -f "$1")"; do sed -i "s|root=$node\\b|root=$2|" "$0"; done"#;
 
 /// Lets the key file `$1` open the container `$0`, whose passphrase is the input.
-const ADD_KEY: &str = r#"[ ! -f "$1" ] || cryptsetup open --test-passphrase --key-file="$1" "$0" 2> /dev/null < /dev/null ||
-cryptsetup luksAddKey --batch-mode --key-file=- "$0" "$1""#;
+const ADD_KEY: &str = script!("boot/add_key.sh").trim_ascii();
 
 pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
     let mut needs = rebuild.mounts.clone();
@@ -112,8 +107,7 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
 
 /// Whether `$0` is a mount with the same contents as `$1`. `mountpoint` compares device numbers, so it does
 /// not recognise a bind mount within one file system.
-const IS_BOUND: &str = "{ findmnt -n --mountpoint \"$0\" >/dev/null && \
-                        test \"$(stat -c %d:%i \"$0\")\" = \"$(stat -c %d:%i \"$1\")\"; }";
+const IS_BOUND: &str = script!("boot/is_bound.sh").trim_ascii();
 
 fn bind(root: &str, path: &str, needs: &[String]) -> Action {
     let place = format!("{root}{path}");
@@ -351,9 +345,7 @@ impl BootPlanner<'_> {
 
     /// Copies the vendor's programs to the firmware's default path, unless a loader is already there.
     fn fallback(&self, directory: &str, vendor: &str) -> CommandLine {
-        let script = "cd \"$0/EFI\" && mkdir -p BOOT && for arch in x64 aa64 ia32; do \
-                      if [ -e \"$1/shim$arch.efi\" ] && [ ! -e BOOT/BOOT$arch.EFI ]; then \
-                      cp \"$1/shim$arch.efi\" BOOT/BOOT$arch.EFI; cp \"$1/grub$arch.efi\" BOOT/; fi; done";
+        let script = script!("boot/removable.sh");
         self.inside(&["sh", "-c", script, directory, vendor])
     }
 
@@ -373,10 +365,7 @@ impl BootPlanner<'_> {
         let (entry, name, number) = tried.filter_map(|entry| self.place_of(entry)).next()?;
         let (uuid, loader) = (entry.partition.as_deref()?, entry.loader.as_deref()?);
         // The machine also boots from the removable path, so a full variable store is not an error.
-        let script = "efibootmgr -v | grep -qi -- \"$0\" && exit 0; \
-                      efibootmgr --quiet --create --disk \"$1\" --part \"$2\" \
-                      --label \"$3\" --loader \"$4\" || \
-                      echo 'the firmware accepted no boot entry; it will use the removable-media path' >&2";
+        let script = script!("boot/firmware_entry.sh");
         let (node, number) = (disk(&name), number.to_string());
         let command = CommandLine::new(["sh", "-c", script, uuid, &node, &number, &entry.label, loader]);
         Some((format!("tell the firmware to start {}", entry.label), command))

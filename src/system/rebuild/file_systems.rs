@@ -12,6 +12,7 @@ use crate::system::rebuild::actions::ours;
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::request::Rebuild;
 use crate::system::rebuild::stack::Stack;
+use crate::system::script::script;
 
 /// The ext2/3/4 features passed to `mkfs`. Any others are runtime state or implied by this list.
 const EXT_FEATURES: &[&str] = &[
@@ -280,12 +281,7 @@ fn subvolumes(fs: &FileSystem, node: &str, warnings: &mut Vec<String>) -> Vec<Co
     if wanted.is_empty() {
         return Vec::new();
     }
-    let script = "set -e; top=$(mktemp -d -p /run); \
-                  mount -t btrfs -o subvolid=5 \"$1\" \"$top\"; \
-                  trap 'umount \"$top\"; rmdir \"$top\"' EXIT; default=$2; shift 2; \
-                  for path; do mkdir -p \"$(dirname \"$top/$path\")\"; \
-                  btrfs subvolume create \"$top/$path\"; done; \
-                  if [ -n \"$default\" ]; then btrfs subvolume set-default \"$top/$default\"; fi";
+    let script = script!("file_systems/subvolumes.sh");
     let default =
         wanted.iter().find(|subvolume| subvolume.is_default).map_or("", |found| found.path.as_str());
     let fixed = words(&["sh", "-c", script, "sh", node, default.trim_matches('/')]);
@@ -347,9 +343,7 @@ fn is_in(target: &str, holder: &str) -> bool {
 }
 
 /// Tests whether the device mounted at `$0` is one of the arguments, rather than an unrelated device.
-const MOUNTED: &str = "{ at=$(findmnt -nvro SOURCE --mountpoint \"$0\" | tail -n 1); \
-                       at=$(readlink -f \"$at\" || echo \"$at\"); for node; do \
-                       test \"$at\" = \"$(readlink -f \"$node\" || echo \"$node\")\" && break; done; }";
+const MOUNTED: &str = script!("file_systems/mounted.sh").trim_ascii();
 
 fn mount(
     stack: &Stack<'_>,

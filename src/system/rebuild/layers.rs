@@ -11,6 +11,7 @@ use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::lvm;
 use crate::system::rebuild::request::Rebuild;
 use crate::system::rebuild::stack::Stack;
+use crate::system::script::script;
 
 pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
     let mut groups: Vec<&str> = Vec::new();
@@ -48,17 +49,9 @@ fn unknown(device: &Device, what: &str) -> RebuildError {
 // they fall back to the plain path; otherwise two missing paths would compare equal.
 
 /// Tests that array `$0` has UUID `$1` and uses only the listed devices: the old disks may be attached.
-const ASSEMBLED: &str = "{ told=$(mdadm --detail --export \"$0\") && uuid=$1 && shift && \
-                         printf '%s\\n' \"$told\" | grep -qx \"MD_UUID=$uuid\" && test -z \"$(\
-                         printf '%s\\n' \"$told\" | sed -n 's/^MD_DEVICE_.*_DEV=//p' | while read -r at; do \
-                         for node; do \
-                         test \"$(readlink -f \"$at\" || echo \"$at\")\" = \
-                         \"$(readlink -f \"$node\" || echo \"$node\")\" && continue 2; done; \
-                         echo \"$at\"; done)\"; }";
+const ASSEMBLED: &str = script!("layers/assembled.sh").trim_ascii();
 /// Whether the mapping `$0` is open, and belongs to the device `$1`.
-const OPENED: &str = "{ at=$(cryptsetup status \"$0\" | sed -n 's/^ *device: *//p'); \
-                      test \"$(readlink -f \"$at\" || echo \"$at\")\" = \
-                      \"$(readlink -f \"$1\" || echo \"$1\")\"; }";
+const OPENED: &str = script!("layers/opened.sh").trim_ascii();
 
 fn array(stack: &Stack<'_>, device: &Device, raid: &Raid) -> Result<[Action; 2], RebuildError> {
     if !raid.level.starts_with("raid") && raid.level != "linear" {

@@ -10,14 +10,13 @@ use crate::system::model::storage::{Device, DeviceKind, LogicalVolume};
 use crate::system::rebuild::actions::{activation, made, ours};
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::stack::Stack;
+use crate::system::script::script;
 
 /// Internal volume types, which LVM creates as part of other volumes.
 const INNER: &[&str] = &["cache-pool", "error"];
 
 /// Tests that group `$0` is on exactly the listed devices: the running machine may use the same name.
-const ON_TARGETS: &str = "{ test \"$(pvs --noheadings --options pv_name --select vg_name=\"$0\" | \
-                          while read -r at; do readlink -f \"$at\" || echo \"$at\"; done | sort)\" = \
-                          \"$(for at; do readlink -f \"$at\" || echo \"$at\"; done | sort)\"; }";
+const ON_TARGETS: &str = script!("lvm/on_targets.sh").trim_ascii();
 
 pub(super) fn group(stack: &Stack<'_>, name: &str) -> Result<Vec<Action>, RebuildError> {
     let Some(group) = stack.storage().volume_groups.iter().find(|group| group.name == name) else {
@@ -81,8 +80,7 @@ pub(super) fn group(stack: &Stack<'_>, name: &str) -> Result<Vec<Action>, Rebuil
 /// Removes the leftovers of an interrupted attempt, so that a retry starts from scratch.
 fn cleared(stack: &Stack<'_>, name: &str, physical: &[(&Device, &PhysicalVolume)]) -> Vec<CommandLine> {
     // A group of that name that is not on the targets belongs to the current machine, and is left alone.
-    let gone = "group=$(pvs --noheadings --options vg_name \"$1\" 2>/dev/null | tr -d ' '); \
-                [ \"$group\" = \"$0\" ] || exit 0; vgchange --activate n \"$0\"";
+    let gone = script!("lvm/deactivate.sh");
     let mut commands = Vec::new();
     for (device, _) in physical {
         commands.push(CommandLine::new(["sh", "-c", gone, name, &stack.node(device)]));

@@ -3,11 +3,11 @@
 use crate::system::capture::probe::{Probe, safe_name};
 use crate::system::capture::storage::facts::{Facts, is_raid};
 use crate::system::parse::{lvm, md, sfdisk};
+use crate::system::script::script;
 
 /// Prints the metadata of volume group `$1`. vgcfgbackup replaces its output file, so it needs a temporary
 /// directory.
-const PRINT_GROUP: &str = "umask 077; d=$(mktemp -d) || exit 1; vgcfgbackup -f \"$d/group\" \"$1\" >&2 && \
-                           cat \"$d/group\"; s=$?; rm -rf \"$d\"; exit $s";
+const PRINT_GROUP: &str = script!("devices/print_group.sh").trim_ascii();
 
 pub fn read(probe: &mut Probe, facts: &mut Facts) {
     read_links(probe, facts);

@@ -13,8 +13,7 @@ use crate::system::rebuild::request::Rebuild;
 use crate::system::script::script;
 
 /// Sets the password hashes of the accounts named in `$0`, from the captured `shadow` on standard input.
-const PASSWORDS: &str = "awk -F: -v names=\" $0 \" \
-    'index(names, \" \" $1 \" \") && $2 ~ /^\\$/ { print $1 \":\" $2 }' | chpasswd --encrypted";
+const PASSWORDS: &str = script!("accounts/passwords.sh").trim_ascii();
 
 /// Applies usermod options to the user `$0`, one at a time. Skips a shell that does not exist, and skips the
 /// home directory if the user has running processes (usermod status 8).

@@ -16,10 +16,10 @@ use crate::system::action::{Action, CommandLine, Operation, Stage};
 use crate::system::model::SystemState;
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::request::Rebuild;
+use crate::system::script::script;
 
 /// Runs systemctl `$0` for each unit, and lists those for which it failed.
-const UNITS: &str = "failed=; for unit; do systemctl \"$0\" \"$unit\" || failed=\"$failed $unit\"; done; \
-    [ -z \"$failed\" ] || { echo \"cannot $0:$failed\" >&2; exit 1; }";
+const UNITS: &str = script!("units.sh").trim_ascii();
 
 /// The captured state, and the system to adapt.
 pub struct Converge<'a> {
