@@ -20,7 +20,6 @@ use lifeboat::index::segment::SegmentRows;
 use lifeboat::maintain::collect::segments;
 use lifeboat::pack::reader::{chunk_id, pack_key};
 use lifeboat::pack::writer::PackWriter;
-use lifeboat::remake::import::trees::bare;
 use lifeboat::repo::config::Config;
 use lifeboat::repo::keys::keyring::Keyring;
 use lifeboat::repo::keys::slots::NewSlot;
@@ -158,5 +157,5 @@ impl Packer<'_> {
 }
 
 fn entry(name: &str, kind: EntryKind, chunks: ChunkList) -> Entry {
-    Entry { chunks, ..bare(name.as_bytes(), kind, 0o755, process::own_ids(), Timestamp::default()) }
+    Entry { chunks, ..Entry::bare(name.as_bytes(), kind, 0o755, process::own_ids(), Timestamp::default()) }
 }

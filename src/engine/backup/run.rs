@@ -36,7 +36,7 @@ use crate::repo::snapshot::chain::Chain;
 use crate::repo::snapshot::made::Dating;
 use crate::repo::snapshot::session::{Session, SessionError};
 use crate::repo::snapshot::twins::Tally;
-use crate::repo::snapshot::{RootChunks, SCHEMA, Snapshot, Statistics, clock};
+use crate::repo::snapshot::{RootChunks, Snapshot, Statistics, clock};
 use crate::repo::tree::sqlite::record_torn;
 use crate::repo::tree::{ChunkList, Entry};
 use crate::sources::catalogue::{self, CatalogueWriter, Description};
@@ -425,13 +425,7 @@ impl Run<'_> {
         tags.sort();
         tags.dedup();
         Snapshot {
-            schema: SCHEMA.into(),
-            id: self.session.id(),
-            host: self.options.host.clone(),
-            sequence: 0,
-            previous: None,
             time: self.options.time.unwrap_or(started),
-            finished: started,
             dating: Dating { began: self.options.time.map(|_| started), not_before: None },
             job: self.options.job.clone(),
             sources: resolved.names.clone(),
@@ -445,17 +439,9 @@ impl Run<'_> {
             epoch: self.session.epoch(),
             faults: state.faults,
             statistics: state.statistics,
-            attachments: Vec::new(),
             tool: self.options.tool.clone(),
-            signer: None,
-            origin: None,
-            imported: None,
-            replaces: None,
-            is_untrusted: false,
-            follows_loss: false,
             machine: self.indexed.repository().machine(started),
-            twin: None,
-            renamed_to: None,
+            ..Snapshot::bare(self.session.id(), &self.options.host, started)
         }
     }
 }

@@ -250,30 +250,9 @@ impl Visitor for Search<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::repo::tree::ChunkList;
 
     fn entry(name: &str, kind: EntryKind, size: u64, seconds: i64) -> Entry {
-        Entry {
-            name: name.into(),
-            kind,
-            mode: 0o644,
-            uid: 0,
-            gid: 0,
-            user: None,
-            group: None,
-            mtime: Timestamp { seconds, nanos: 0 },
-            atime: None,
-            size,
-            target: None,
-            device: None,
-            sector_bytes: None,
-            hardlink: None,
-            xattrs: vec![],
-            flags: 0,
-            holes: vec![],
-            chunks: ChunkList::default(),
-            fault: None,
-        }
+        Entry { size, ..Entry::bare(name.as_bytes(), kind, 0o644, (0, 0), Timestamp { seconds, nanos: 0 }) }
     }
 
     fn fits(options: &FindOptions, path: &str) -> bool {

@@ -22,7 +22,7 @@ use crate::repo::keys::slots::NewSlot;
 use crate::repo::open::{LocalPaths, Repository};
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::session::Session;
-use crate::repo::snapshot::{RootChunks, SCHEMA, Snapshot, Statistics};
+use crate::repo::snapshot::{RootChunks, Snapshot};
 use crate::repo::tree::{ChunkList, Entry, EntryKind, encode_entry};
 use crate::store::client::Client;
 use crate::store::key::Key;
@@ -58,27 +58,9 @@ enum Node {
 }
 
 pub fn entry(name: &[u8], kind: EntryKind) -> Entry {
-    Entry {
-        name: name.to_vec(),
-        kind,
-        mode: if kind == EntryKind::Dir { 0o755 } else { 0o644 },
-        uid: 1000,
-        gid: 1000,
-        user: Some("user".into()),
-        group: None,
-        mtime: Timestamp { seconds: 1_700_000_000, nanos: 123_456_789 },
-        atime: None,
-        size: 0,
-        target: None,
-        device: None,
-        sector_bytes: None,
-        hardlink: None,
-        xattrs: vec![],
-        flags: 0,
-        holes: vec![],
-        chunks: ChunkList::default(),
-        fault: None,
-    }
+    let mode = if kind == EntryKind::Dir { 0o755 } else { 0o644 };
+    let mtime = Timestamp { seconds: 1_700_000_000, nanos: 123_456_789 };
+    Entry { user: Some("user".into()), ..Entry::bare(name, kind, mode, (1000, 1000), mtime) }
 }
 
 impl Spec {
@@ -175,37 +157,15 @@ impl Fixture {
         let head = self.heads.get(host).copied();
         let chain = session.segments();
         let snapshot = Snapshot {
-            schema: SCHEMA.into(),
-            id: session.id(),
-            host: host.into(),
             sequence: head.map_or(1, |(sequence, _)| sequence + 1),
             previous: head.map(|(_, hash)| hash),
-            time,
-            finished: time,
-            job: None,
             sources: vec!["/".into()],
-            missing: Vec::new(),
-            tags: vec![],
-            user: None,
             root: RootChunks::spell(&root),
-            parent: None,
             segments: chain.names.len() as u32,
             last_segment: chain.last,
             epoch: session.epoch(),
-            faults: 0,
-            statistics: Statistics::default(),
-            attachments: vec![],
             tool: "test".into(),
-            signer: None,
-            origin: None,
-            imported: None,
-            replaces: None,
-            is_untrusted: false,
-            follows_loss: false,
-            machine: None,
-            twin: None,
-            renamed_to: None,
-            dating: Default::default(),
+            ..Snapshot::bare(session.id(), host, time)
         };
         let hash = session.commit(&self.keyring, &snapshot).unwrap();
         self.heads.insert(host.into(), (snapshot.sequence, hash));

@@ -136,28 +136,7 @@ fn listing_of(entry: &Entry) -> Listing {
 
 /// The entry of a directory that no snapshot describes. It belongs to the user who mounted.
 pub fn made_up(mtime: Timestamp) -> Entry {
-    let (uid, gid) = process::own_ids();
-    Entry {
-        name: Vec::new(),
-        kind: EntryKind::Dir,
-        mode: 0o755,
-        uid,
-        gid,
-        user: None,
-        group: None,
-        mtime,
-        atime: None,
-        size: 0,
-        target: None,
-        device: None,
-        sector_bytes: None,
-        hardlink: None,
-        xattrs: Vec::new(),
-        flags: 0,
-        holes: Vec::new(),
-        chunks: ChunkList::default(),
-        fault: None,
-    }
+    Entry::bare(b"", EntryKind::Dir, 0o755, process::own_ids(), mtime)
 }
 
 pub struct Trees {

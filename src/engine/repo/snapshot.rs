@@ -129,6 +129,43 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
+    /// A record without contents, number or marks, which began and finished at `time`.
+    pub fn bare(id: SnapshotId, host: &str, time: Timestamp) -> Self {
+        Self {
+            schema: SCHEMA.into(),
+            id,
+            host: host.to_owned(),
+            sequence: 0,
+            previous: None,
+            time,
+            finished: time,
+            dating: Dating::default(),
+            job: None,
+            sources: Vec::new(),
+            missing: Vec::new(),
+            tags: Vec::new(),
+            user: None,
+            root: RootChunks::default(),
+            parent: None,
+            segments: 0,
+            last_segment: None,
+            epoch: 0,
+            faults: 0,
+            statistics: Statistics::default(),
+            attachments: Vec::new(),
+            tool: String::new(),
+            origin: None,
+            replaces: None,
+            is_untrusted: false,
+            follows_loss: false,
+            machine: None,
+            imported: None,
+            twin: None,
+            renamed_to: None,
+            signer: None,
+        }
+    }
+
     /// Its host, by the name that this has now.
     pub fn current_host(&self) -> &str {
         self.renamed_to.as_deref().unwrap_or(&self.host)

@@ -402,15 +402,20 @@ impl Entry {
 
     /// An entry with the basic metadata of `stat`.
     pub fn new(name: &[u8], stat: &Stat) -> Self {
+        Self::bare(name, stat.kind, stat.mode12, (stat.uid, stat.gid), stat.mtime)
+    }
+
+    /// An entry with no more than every entry has.
+    pub fn bare(name: &[u8], kind: EntryKind, mode: u32, (uid, gid): (u32, u32), mtime: Timestamp) -> Self {
         Self {
             name: name.to_vec(),
-            kind: stat.kind,
-            mode: stat.mode12,
-            uid: stat.uid,
-            gid: stat.gid,
+            kind,
+            mode,
+            uid,
+            gid,
             user: None,
             group: None,
-            mtime: stat.mtime,
+            mtime,
             atime: None,
             size: 0,
             target: None,
@@ -466,26 +471,16 @@ mod tests {
     use super::*;
 
     fn entry(name: &[u8]) -> Entry {
+        let mtime = Timestamp { seconds: -1, nanos: 999_999_999 };
         Entry {
-            name: name.to_vec(),
-            kind: EntryKind::File,
-            mode: 0o644,
-            uid: 1,
-            gid: 2,
             user: Some("daemon".into()),
-            group: None,
-            mtime: Timestamp { seconds: -1, nanos: 999_999_999 },
-            atime: None,
             size: 8192,
-            target: None,
-            device: None,
-            sector_bytes: None,
             hardlink: Some((5, 6)),
             xattrs: vec![(b"user.a".to_vec(), vec![0, 255]), (vec![0xff], vec![])],
             flags: 0x10,
             holes: vec![(0, 4096)],
             chunks: ChunkList { ids: vec![ChunkId([7; 32])], indirect: false },
-            fault: None,
+            ..Entry::bare(name, EntryKind::File, 0o644, (1, 2), mtime)
         }
     }
 

@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::remake::rebuild::Losses;
-use crate::repo::snapshot::{Imported, SCHEMA, Snapshot};
+use crate::repo::snapshot::{Imported, Snapshot};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -57,39 +57,7 @@ fn record(host: &str, time: Timestamp, tags: &[String], imported: Imported) -> S
     let mut tags = tags.to_vec();
     tags.sort();
     tags.dedup();
-    Snapshot {
-        schema: SCHEMA.into(),
-        id: SnapshotId([0; 16]),
-        host: host.to_owned(),
-        sequence: 0,
-        previous: None,
-        time,
-        finished: time,
-        job: None,
-        sources: Vec::new(),
-        missing: Vec::new(),
-        tags,
-        user: None,
-        root: Default::default(),
-        parent: None,
-        segments: 0,
-        last_segment: None,
-        epoch: 0,
-        faults: 0,
-        statistics: Default::default(),
-        attachments: Vec::new(),
-        tool: String::new(),
-        origin: None,
-        replaces: None,
-        is_untrusted: false,
-        follows_loss: false,
-        machine: None,
-        imported: Some(imported),
-        twin: None,
-        renamed_to: None,
-        dating: Default::default(),
-        signer: None,
-    }
+    Snapshot { tags, imported: Some(imported), ..Snapshot::bare(SnapshotId([0; 16]), host, time) }
 }
 
 /// Hashes the `parts` that make a snapshot what it is. The result is stored, so it must never change.

@@ -5,7 +5,6 @@
 
 use crate::backup::error::BackupError;
 use crate::base::ids::SnapshotId;
-use crate::base::time::Timestamp;
 use crate::remake::error::RemakeError;
 use crate::remake::import::{Fate, Outcome};
 use crate::remake::rebuild::Loss;
@@ -113,31 +112,6 @@ impl Directory {
             .map_err(|source| BackupError::Tree { path: "a directory".into(), source })?;
         tree.extend_from_slice(&self.lines);
         Ok((sink.tree(tree), self.totals))
-    }
-}
-
-/// An entry with no more than every entry has.
-pub fn bare(name: &[u8], kind: EntryKind, mode: u32, (uid, gid): (u32, u32), mtime: Timestamp) -> Entry {
-    Entry {
-        name: name.to_vec(),
-        kind,
-        mode,
-        uid,
-        gid,
-        user: None,
-        group: None,
-        mtime,
-        atime: None,
-        size: 0,
-        target: None,
-        device: None,
-        sector_bytes: None,
-        hardlink: None,
-        xattrs: Vec::new(),
-        flags: 0,
-        holes: Vec::new(),
-        chunks: ChunkList::default(),
-        fault: None,
     }
 }
 

@@ -211,25 +211,9 @@ mod tests {
 
     fn entry(name: &str, kind: EntryKind, target: Option<&str>, tree: u8) -> Entry {
         Entry {
-            name: name.into(),
-            kind,
-            mode: 0o755,
-            uid: 0,
-            gid: 0,
-            user: None,
-            group: None,
-            mtime: Timestamp { seconds: 0, nanos: 0 },
-            atime: None,
-            size: 0,
             target: target.map(Into::into),
-            device: None,
-            sector_bytes: None,
-            hardlink: None,
-            xattrs: Vec::new(),
-            flags: 0,
-            holes: Vec::new(),
             chunks: ChunkList { ids: vec![ChunkId([tree; 32])], indirect: false },
-            fault: None,
+            ..Entry::bare(name.as_bytes(), kind, 0o755, (0, 0), Timestamp::default())
         }
     }
 

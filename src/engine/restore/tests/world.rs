@@ -339,28 +339,7 @@ impl Source for World {
 }
 
 pub fn entry(name: &str, kind: EntryKind) -> Entry {
-    let (uid, gid) = crate::sys::process::own_ids();
-    Entry {
-        name: name.as_bytes().to_vec(),
-        kind,
-        mode: 0o640,
-        uid,
-        gid,
-        user: None,
-        group: None,
-        mtime: TIME,
-        atime: None,
-        size: 0,
-        target: None,
-        device: None,
-        sector_bytes: None,
-        hardlink: None,
-        xattrs: Vec::new(),
-        flags: 0,
-        holes: Vec::new(),
-        chunks: ChunkList::default(),
-        fault: None,
-    }
+    Entry::bare(name.as_bytes(), kind, 0o640, crate::sys::process::own_ids(), TIME)
 }
 
 pub fn link(name: &str, target: &[u8]) -> Entry {

@@ -31,7 +31,7 @@ use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::chain::{Chain, ChainError};
 use crate::repo::snapshot::session::{Session, SessionError, parse_session_key, until_valid};
-use crate::repo::snapshot::{RootChunks, SCHEMA, Snapshot, Statistics};
+use crate::repo::snapshot::{RootChunks, Snapshot};
 use crate::repo::tree::{ChunkList, Entry, EntryKind, encode_entry};
 use crate::repo::validity::forget::{self, Decisions};
 use crate::store::BlockingStore as _;
@@ -257,37 +257,16 @@ impl World {
         };
         let parent = self.known().parents.get(&state).copied();
         let mut snapshot = Snapshot {
-            schema: SCHEMA.into(),
-            id: session.id(),
-            host: host.into(),
             sequence: 1,
-            previous: None,
-            time,
-            finished: time,
-            job: None,
             sources: vec!["/".into()],
-            missing: Vec::new(),
-            tags: vec![],
-            user: None,
             root: RootChunks::spell(&root),
             parent,
             segments: segments.names.len() as u32,
             last_segment: segments.last,
             epoch: session.epoch(),
-            faults: 0,
-            statistics: Statistics::default(),
             attachments: std::mem::take(&mut self.known().attachments),
             tool: "test".into(),
-            signer: None,
-            origin: None,
-            imported: None,
-            replaces: None,
-            is_untrusted: false,
-            follows_loss: false,
-            machine: None,
-            twin: None,
-            renamed_to: None,
-            dating: Default::default(),
+            ..Snapshot::bare(session.id(), host, time)
         };
         chain.link(&mut snapshot);
         self.known().snapshots.insert(snapshot.id, (snapshot.epoch, needed));
@@ -417,25 +396,6 @@ pub fn bytes_of(content: u64) -> Vec<u8> {
 }
 
 fn file(name: &str, ids: Vec<ChunkId>, size: u64) -> Entry {
-    Entry {
-        name: name.as_bytes().to_vec(),
-        kind: EntryKind::File,
-        mode: 0o644,
-        uid: 0,
-        gid: 0,
-        user: None,
-        group: None,
-        mtime: Timestamp::default(),
-        atime: None,
-        size,
-        target: None,
-        device: None,
-        sector_bytes: None,
-        hardlink: None,
-        xattrs: vec![],
-        flags: 0,
-        holes: vec![],
-        chunks: ChunkList { ids, indirect: false },
-        fault: None,
-    }
+    let bare = Entry::bare(name.as_bytes(), EntryKind::File, 0o644, (0, 0), Timestamp::default());
+    Entry { size, chunks: ChunkList { ids, indirect: false }, ..bare }
 }

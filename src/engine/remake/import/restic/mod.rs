@@ -35,7 +35,7 @@ use crate::remake::import::restic::layout::Layout;
 use crate::remake::import::restic::listing::Original;
 use crate::remake::import::restic::resume::Lesson;
 use crate::remake::import::restic::walk::Seen;
-use crate::remake::import::trees::{Directory, Totals, bare, joined};
+use crate::remake::import::trees::{Directory, Totals, joined};
 use crate::remake::import::{Fate, Outcome, record};
 use crate::remake::rebuild::Loss;
 use crate::remake::sink::{Sink, with_sink};
@@ -260,7 +260,8 @@ fn put_in_place(
     layout.top.iter().rev().try_fold(top, |(chunks, totals), name| {
         let mut above = Directory::default();
         above.totals.add(name, &totals);
-        above.push(&Entry { chunks, ..bare(name, EntryKind::Dir, mode, original.owner, original.time) })?;
+        let bare = Entry::bare(name, EntryKind::Dir, mode, original.owner, original.time);
+        above.push(&Entry { chunks, ..bare })?;
         mode = 0o755;
         above.finish(sink)
     })

@@ -12,7 +12,6 @@ use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::remake::import::restic::blobs::{Blobs, Reader, not_indexed};
 use crate::remake::import::restic::files::{Found, Id};
-use crate::remake::import::trees::bare;
 use crate::repo::tree::{Entry, EntryKind, check_entry};
 
 /// restic records no holes, but cuts long runs of zeros into blobs of this length. They become holes.
@@ -162,7 +161,7 @@ fn entry(name: &[u8], raw: &mut Raw<'_>) -> Result<Entry, &'static str> {
     let special = [(23, 0o4000), (22, 0o2000), (20, 0o1000)].map(|(bit, own)| (raw.mode >> bit & 1) * own);
     let mode = raw.mode & 0o777 | special.iter().sum::<u32>();
     let mtime = raw.mtime.map_or(Some(Timestamp::default()), time).ok_or("its time is not valid")?;
-    let mut entry = bare(name, kind, mode, (raw.uid, raw.gid), mtime);
+    let mut entry = Entry::bare(name, kind, mode, (raw.uid, raw.gid), mtime);
     // Without --with-atime, restic repeats the other time.
     entry.atime = raw.atime.filter(|_| raw.atime != raw.mtime).and_then(time);
     let given = |text: &mut Option<String>| text.take().filter(|text| !text.is_empty());

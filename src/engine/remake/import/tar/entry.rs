@@ -10,7 +10,6 @@ use crate::base::hex::percent_decode;
 use crate::base::time::Timestamp;
 use crate::remake::import::tar::header::{decimal, time};
 use crate::remake::import::tar::members::Member;
-use crate::remake::import::trees::bare;
 use crate::repo::tree::{Entry, EntryKind};
 use crate::sys::meta::acl::{self, ACCESS_ACL, DEFAULT_ACL};
 use crate::sys::meta::owners::Owners;
@@ -54,7 +53,7 @@ pub fn meaning(member: &Member, owners: &Owners) -> Result<Meaning, &'static str
     let whole = || Some(Timestamp { seconds: header.number(136..148)?, nanos: 0 });
     let mtime = records.get("mtime").map_or_else(whole, time).ok_or("its time is not valid")?;
     let owner = (small("uid", 108..116)?, small("gid", 116..124)?);
-    let mut entry = bare(b"", kind, small("mode", 100..108)? & 0o7777, owner, mtime);
+    let mut entry = Entry::bare(b"", kind, small("mode", 100..108)? & 0o7777, owner, mtime);
     let name = |key, field| String::from_utf8(text(key, field).to_vec()).ok().filter(|name| !name.is_empty());
     if header.is_ustar() {
         (entry.user, entry.group) = (name("uname", 265..297), name("gname", 297..329));

@@ -10,7 +10,7 @@ use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::remake::error::RemakeError;
 use crate::remake::import::tar::nodes::{Nodes, ROOT};
-use crate::remake::import::trees::{Directory, Totals, bare, joined, names};
+use crate::remake::import::trees::{Directory, Totals, joined, names};
 use crate::remake::sink::Sink;
 use crate::repo::tree::{ChunkList, Entry, EntryKind, check_entry};
 use crate::sys::error::show_path;
@@ -124,7 +124,7 @@ impl Tree {
             for child in self.nodes.children(at) {
                 let name = self.nodes.name(child);
                 let failed = |source| BackupError::Tree { path: show_path(name), source };
-                let made = || bare(name, EntryKind::Dir, 0o755, process::own_ids(), time);
+                let made = || Entry::bare(name, EntryKind::Dir, 0o755, process::own_ids(), time);
                 let mut entry = self.nodes.entry(child).map_err(failed)?.unwrap_or_else(made);
                 if let Some((chunks, totals)) = stored.remove(&child) {
                     directory.totals.add(name, &totals);
