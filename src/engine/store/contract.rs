@@ -36,11 +36,11 @@ pub fn check_contract(make: impl Fn() -> Arc<dyn Store>) {
     }
 }
 
-fn key(name: &str) -> Key {
-    Key::new(name).expect("a key of the contract's own")
+pub(crate) fn key(name: &str) -> Key {
+    Key::new(name).expect("a valid key of a test")
 }
 
-fn body(text: &str) -> Bytes {
+pub(crate) fn body(text: &str) -> Bytes {
     Bytes::copy_from_slice(text.as_bytes())
 }
 

@@ -16,23 +16,14 @@ use tempfile::TempDir;
 
 use crate::base::error_kind::ErrorKind;
 use crate::store::client::Client;
-use crate::store::contract::check_contract;
+use crate::store::contract::{body, check_contract, key};
 use crate::store::directory::DirectoryStore;
 use crate::store::error::StoreError;
 use crate::store::inline::InlineStore;
-use crate::store::key::Key;
 use crate::store::memory::MemoryStore;
 use crate::store::recording::RecordingStore;
 use crate::store::tuning::Tuning;
 use crate::store::{self, Store};
-
-fn key(name: &str) -> Key {
-    Key::new(name).unwrap()
-}
-
-fn body(text: &str) -> Bytes {
-    Bytes::copy_from_slice(text.as_bytes())
-}
 
 fn client_of(path: &Path) -> Client {
     Client::new(Arc::new(DirectoryStore::open(path).unwrap())).unwrap()

@@ -22,6 +22,7 @@ use crate::repo::census::take;
 use crate::repo::snapshot;
 use crate::repo::validity::epoch_store;
 use crate::store::client::Client;
+use crate::store::contract::key;
 use crate::store::key::Key;
 use crate::store::s3::S3Store;
 use crate::store::s3::tests::fake::Fake;
@@ -35,10 +36,6 @@ const QUESTION: Question = Question {
 };
 /// Ten days, renewed when four are left.
 const LOCK: &str = "&lock=governance&lock-for=10d";
-
-fn key(name: &str) -> Key {
-    Key::new(name).unwrap()
-}
 
 fn snapshot_name(host: &str, number: u8) -> String {
     snapshot::snapshot_key(host, &snapshot::id_of(host, [number; 12]))

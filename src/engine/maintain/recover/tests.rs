@@ -22,6 +22,7 @@ use crate::repo::census::take;
 use crate::repo::config::Config;
 use crate::repo::open::{LocalPaths, OpenError, Repository};
 use crate::store::client::Client;
+use crate::store::contract::key;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::memory::MemoryStore;
@@ -33,10 +34,6 @@ const LOCK: &str = "&lock=governance&lock-for=10d";
 const DAY: i64 = 86_400;
 const AGES: Ages =
     Ages { hidden: Duration::from_secs(30 * 86_400), evidence: Duration::from_secs(100 * 86_400) };
-
-fn key(name: &str) -> Key {
-    Key::new(name).unwrap()
-}
 
 fn place(store: S3Store) -> Place {
     Place { name: None, client: Client::new(Arc::new(store)).unwrap() }

@@ -9,12 +9,11 @@ use bytes::Bytes;
 use crate::store::action::Action;
 use crate::store::client::Client;
 use crate::store::clock::{Clock as _, VirtualClock};
-use crate::store::contract::check_contract;
+use crate::store::contract::{body, check_contract, key};
 use crate::store::counters::Counters;
 use crate::store::error::StoreError;
 use crate::store::faulty::{Fault, FaultPlan, FaultyStore};
 use crate::store::inline::InlineStore;
-use crate::store::key::Key;
 use crate::store::memory::MemoryStore;
 use crate::store::random::Random;
 use crate::store::recording::RecordingStore;
@@ -41,14 +40,6 @@ fn world_with(plan: FaultPlan, tuning: Tuning) -> World {
     let record = RecordingStore::new(Arc::new(faulty));
     let store = wrap_with(Arc::new(record.clone()), &tuning, Arc::new(clock.clone()), Random::seeded(7));
     World { memory, record, clock, counters: tuning.counters, client: Client::new(store).unwrap() }
-}
-
-fn key(name: &str) -> Key {
-    Key::new(name).unwrap()
-}
-
-fn body(text: &str) -> Bytes {
-    Bytes::copy_from_slice(text.as_bytes())
 }
 
 #[test]

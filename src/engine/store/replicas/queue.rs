@@ -180,10 +180,7 @@ fn parse(text: &[u8]) -> (BTreeMap<Key, Entry>, usize) {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn key(name: &str) -> Key {
-        Key::new(name).unwrap()
-    }
+    use crate::store::contract::key;
 
     #[test]
     fn entries_outlive_the_process_and_are_shared_between_processes() {

@@ -1,7 +1,6 @@
 //! The set as a whole: the contract, races between hosts that see different replicas, and replicas that
 //! fail, stall, lose and damage.
 
-use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
@@ -12,7 +11,7 @@ use bytes::Bytes;
 use crate::base::monitor::{Interrupt, Silent};
 use crate::store::action::Action;
 use crate::store::client::Client;
-use crate::store::contract::check_contract;
+use crate::store::contract::{body, check_contract, key};
 use crate::store::delay::{DelayedStore, Latency};
 use crate::store::directory::DirectoryStore;
 use crate::store::error::StoreError;
@@ -28,7 +27,7 @@ use crate::store::replicas::queue::Task;
 use crate::store::replicas::spec::{ReplicaSpec, Role, SetOptions, Timing};
 use crate::store::replicas::{FillContext, Opened, ReplicatedStore, SpareRules};
 use crate::store::rescue::Rescued;
-use crate::store::{BlockingStore as _, ObjectMeta, Store, StoreFuture};
+use crate::store::{BlockingStore as _, Store};
 
 mod contests;
 mod reads;
@@ -38,14 +37,6 @@ mod writes;
 /// Confirms what begins with "sound".
 const VOUCHING: SpareRules =
     SpareRules { spare_of: |_| None, confirms: |_, body, _| body.starts_with(b"sound") };
-
-fn key(name: &str) -> Key {
-    Key::new(name).unwrap()
-}
-
-fn body(text: &str) -> Bytes {
-    Bytes::copy_from_slice(text.as_bytes())
-}
 
 fn quick() -> SetOptions {
     let timing = Timing {
@@ -84,63 +75,23 @@ fn failing(inner: Arc<dyn Store>) -> Arc<dyn Store> {
     Arc::new(FaultyStore::new(inner, FaultPlan::new(0).from(0, Fault::Fail)))
 }
 
-/// Waits before it does anything.
-#[derive(Clone, Debug)]
-struct Slow {
-    inner: MemoryStore,
-    milliseconds: Arc<AtomicU64>,
+/// Makes `store` wait before it does anything.
+fn slow_down(store: &mut Arc<dyn Store>, milliseconds: u64) -> DelayedStore {
+    let latency = Latency { round_trip: Duration::from_millis(milliseconds), bytes_per_second: None };
+    let slow = DelayedStore::new(Arc::clone(store), latency);
+    *store = Arc::new(slow.clone());
+    slow
 }
 
-impl Slow {
-    fn new(milliseconds: u64) -> Self {
-        Self { inner: MemoryStore::new(), milliseconds: Arc::new(AtomicU64::new(milliseconds)) }
-    }
-
-    fn set(&self, milliseconds: u64) {
-        self.milliseconds.store(milliseconds, Ordering::SeqCst);
-    }
-
-    fn wait<'a, T: Send + 'a>(&'a self, then: StoreFuture<'a, T>) -> StoreFuture<'a, T> {
-        Box::pin(async move {
-            tokio::time::sleep(Duration::from_millis(self.milliseconds.load(Ordering::SeqCst))).await;
-            then.await
-        })
-    }
-}
-
-impl Store for Slow {
-    fn location(&self) -> String {
-        "slow".into()
-    }
-    fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        self.wait(self.inner.create(key, body))
-    }
-    fn put<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        self.wait(self.inner.put(key, body))
-    }
-    fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes> {
-        self.wait(self.inner.get_bounded(key, max_bytes))
-    }
-    fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
-        self.wait(self.inner.get_range(key, range))
-    }
-    fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta> {
-        self.wait(self.inner.stat(key))
-    }
-    fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
-        self.wait(self.inner.list(prefix))
-    }
-    fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
-        self.wait(self.inner.delete(key))
-    }
+fn filling(interrupt: &Interrupt) -> FillContext<'_> {
+    FillContext { vouching: VOUCHING, monitor: &Silent, interrupt, until: None }
 }
 
 fn drain(client: &Client) -> u64 {
     let (interrupt, mut left) = (Interrupt::default(), 0);
     let count = client.store().replicas().unwrap().set().members().len();
     for at in 0..count {
-        let filling =
-            FillContext { vouching: VOUCHING, monitor: &Silent, interrupt: &interrupt, until: None };
+        let filling = filling(&interrupt);
         left += client.with_replicas(|set| set.drain(at, &filling)).unwrap().left_objects;
     }
     left
@@ -272,7 +223,7 @@ fn an_empty_replica_is_filled_and_a_filling_goes_on_where_it_ended() {
     let three = client_of(stores);
     let interrupt = Interrupt::default();
     let fill = |until| {
-        let filling = FillContext { vouching: VOUCHING, monitor: &Silent, interrupt: &interrupt, until };
+        let filling = FillContext { until, ..filling(&interrupt) };
         three.with_replicas(|set| set.sync(&[2], NO_MORE, &filling)).unwrap().remove(0)
     };
     assert_eq!(fill(Some(Instant::now())).copied_objects, 0);
@@ -300,12 +251,8 @@ fn a_sync_never_spreads_damage() {
             memory.create_now(&key(name), &body(text)).unwrap();
         }
         let client = client_of(stores);
-        let filling = FillContext {
-            vouching: VOUCHING,
-            monitor: &Silent,
-            interrupt: &Interrupt::default(),
-            until: None,
-        };
+        let interrupt = Interrupt::default();
+        let filling = filling(&interrupt);
         let set = client.store().replicas().unwrap().set();
         if name.starts_with("keys/") {
             set.missed(&set.members()[2], &key(name), Task::Put);
@@ -330,8 +277,7 @@ fn a_sync_copies_what_was_acknowledged_and_not_what_the_others_deleted() {
     memories[1].delete_now(&key("snapshots/h/kept")).unwrap();
     let interrupt = Interrupt::default();
     let sync = |also| {
-        let filling =
-            FillContext { vouching: VOUCHING, monitor: &Silent, interrupt: &interrupt, until: None };
+        let filling = filling(&interrupt);
         client.with_replicas(|set| set.sync(&[0, 1, 2], &also, &filling)).unwrap();
         memories.iter().map(MemoryStore::len).collect::<Vec<_>>()
     };
@@ -355,8 +301,8 @@ fn an_object_counts_as_stored_only_if_as_many_have_it_as_must_hold_a_write() {
 
 #[test]
 fn replicas_that_refuse_or_hold_something_else_are_left_out_and_slow_ones_come_back() {
-    let (slow, (_, mut stores)) = (Slow::new(0), memories(4));
-    stores[3] = Arc::new(slow.clone());
+    let (_, mut stores) = memories(4);
+    let slow = slow_down(&mut stores[3], 0);
     let client = client_of(stores.clone());
     client.create(&key("config"), body("one")).unwrap();
     stores[1] = failing(Arc::clone(&stores[1]));
@@ -364,7 +310,7 @@ fn replicas_that_refuse_or_hold_something_else_are_left_out_and_slow_ones_come_b
     other.overwrite(&key("config"), body("two"));
     stores[2] = Arc::new(other);
     // Longer than the others are waited for, and shorter than the time limit of a read.
-    slow.set(2500);
+    slow.set_round_trip(2500);
     let client = client_of(stores);
     let identity = |body: &Bytes| Some(String::from_utf8_lossy(body).into_owned());
     let token = Token { key: key("config"), max_bytes: 100, identity };
@@ -388,13 +334,9 @@ fn comparing_tells_what_is_missing_cut_off_or_changed() {
     for name in ["packs/00/a", "packs/00/b", "packs/00/c"] {
         client.create(&key(name), body("0123456789")).unwrap();
     }
-    let put = |n: usize, name: &str, text: &str| {
-        memories[n].delete_now(&key(name)).unwrap();
-        memories[n].create_now(&key(name), &body(text)).unwrap();
-    };
     memories[0].delete_now(&key("packs/00/a")).unwrap();
-    put(1, "packs/00/b", "0123");
-    put(2, "packs/00/c", "012345678X");
+    memories[1].overwrite(&key("packs/00/b"), body("0123"));
+    memories[2].overwrite(&key("packs/00/c"), body("012345678X"));
     let interrupt = Interrupt::default();
     let compare =
         |deep| client.with_replicas(|set| set.compare(Depth::deep_if(deep), &Silent, &interrupt)).unwrap();
@@ -412,8 +354,7 @@ fn a_damaged_copy_is_never_carried_over_good_ones() {
         let client = client_of(stores);
         for name in ["config", "snapshots/h/s"] {
             client.create(&key(name), body("good")).unwrap();
-            memories[0].delete_now(&key(name)).unwrap();
-            memories[0].create_now(&key(name), &body("evil")).unwrap();
+            memories[0].overwrite(&key(name), body("evil"));
             for at in 0..count {
                 let set = client.store().replicas().unwrap().set();
                 set.members()[at].queue.add(&key(name), Task::Put).unwrap();
@@ -465,8 +406,7 @@ fn nothing_acknowledged_is_lost_whatever_fails_and_any_one_replica_is_lost_after
         let later = client_of(stores);
         let interrupt = Interrupt::default();
         for at in 0..3 {
-            let filling =
-                FillContext { vouching: VOUCHING, monitor: &Silent, interrupt: &interrupt, until: None };
+            let filling = filling(&interrupt);
             let which = [at];
             later.with_replicas(|set| set.sync(&which, NO_MORE, &filling)).unwrap();
         }

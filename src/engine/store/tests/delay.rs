@@ -1,6 +1,6 @@
-//! A wrapper that is as slow as a network: how tests and benchmarks measure round trips and pipelines
-//! without one. Every operation waits one round trip, and bodies go through a link of a given speed,
-//! one for each direction, which all operations share. It changes nothing else.
+//! A wrapper that is as slow as a network: how tests get replicas that are distant or stand still.
+//! Every operation waits one round trip, and bodies go through a link of a given speed, one for each
+//! direction, which all operations share. It changes nothing else.
 //!
 //! It models neither the slow start of TCP nor losses, and its waits are real time.
 
@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
-use crate::store::action::Action;
 use crate::store::archive::Archive;
 use crate::store::key::Key;
 use crate::store::vault::Vault;
@@ -28,38 +27,17 @@ pub struct Latency {
     pub bytes_per_second: Option<u64>,
 }
 
-/// The operations so far.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Traffic {
-    /// Operations that ended.
-    pub operations: u64,
-    /// The greatest number of operations of which each began only after the one before had ended:
-    /// what a caller who asks for everything as early as it can be asked for cannot go below.
-    pub sequential_round_trips: u64,
-    /// The greatest number of operations under way at once.
-    pub concurrent_max: u64,
-    /// Body bytes sent to the store.
-    pub sent_bytes: u64,
-    /// Body bytes that came back, and listings.
-    pub received_bytes: u64,
-}
-
-/// Wraps a store and makes it slow. Clones share the link and the counters.
+/// Wraps a store and makes it slow. Clones share the link and the counter.
 #[derive(Clone, Debug)]
 pub struct DelayedStore {
     inner: Arc<dyn Store>,
-    latency: Latency,
     state: Arc<Mutex<State>>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct State {
-    traffic: Traffic,
-    /// Operations of each sort that ended, in the order of `Action::ALL`.
-    by_action: [u64; Action::ALL.len()],
-    under_way: u64,
-    /// When the last operation ended of those that count as sequential.
-    sequence_ended: Option<Instant>,
+    latency: Latency,
+    received_bytes: u64,
     /// Until when the links are taken.
     up_taken: Option<Instant>,
     down_taken: Option<Instant>,
@@ -74,22 +52,18 @@ enum Direction {
 impl DelayedStore {
     /// Wraps `inner`.
     pub fn new(inner: Arc<dyn Store>, latency: Latency) -> Self {
-        Self { inner, latency, state: Arc::default() }
+        let state = State { latency, received_bytes: 0, up_taken: None, down_taken: None };
+        Self { inner, state: Arc::new(Mutex::new(state)) }
     }
 
-    /// The operations so far.
-    pub fn traffic(&self) -> Traffic {
-        self.state().traffic
+    /// Changes the round trip of the operations that begin from now on.
+    pub fn set_round_trip(&self, milliseconds: u64) {
+        self.state().latency.round_trip = Duration::from_millis(milliseconds);
     }
 
-    /// How many operations of one sort ended so far.
-    pub fn count(&self, action: Action) -> u64 {
-        self.state().by_action[position(action)]
-    }
-
-    /// Begins to count anew. Nothing may be under way.
-    pub fn clear(&self) {
-        *self.state() = State::default();
+    /// Body bytes that came back so far, and listings. An operation that is dropped half way counts as none.
+    pub fn received_bytes(&self) -> u64 {
+        self.state().received_bytes
     }
 
     /// The state stays whole even where a thread died holding it.
@@ -99,7 +73,7 @@ impl DelayedStore {
 
     /// Waits until the link has carried `bytes`, after everything it had to carry before.
     async fn carry(&self, direction: Direction, bytes: u64) {
-        let Some(speed) = self.latency.bytes_per_second else { return };
+        let Some(speed) = self.state().latency.bytes_per_second else { return };
         let took = Duration::from_secs_f64(bytes as f64 / speed.max(1) as f64);
         let until = {
             let mut state = self.state();
@@ -118,67 +92,24 @@ impl DelayedStore {
     /// Runs one operation between the waits; `received` counts the bytes that a success brings.
     fn run<'a, T: Send + 'a>(
         &'a self,
-        action: Action,
         sent_bytes: u64,
         operation: StoreFuture<'a, T>,
         received: impl FnOnce(&T) -> u64 + Send + 'a,
     ) -> StoreFuture<'a, T> {
         Box::pin(async move {
-            let under_way = UnderWay::begin(self);
+            let round_trip = self.state().latency.round_trip;
             if sent_bytes > 0 {
                 self.carry(Direction::Up, sent_bytes).await;
             }
-            tokio::time::sleep(self.latency.round_trip).await;
+            tokio::time::sleep(round_trip).await;
             let result = operation.await;
             let received_bytes = result.as_ref().map_or(0, received);
             if received_bytes > 0 {
                 self.carry(Direction::Down, received_bytes).await;
             }
-            under_way.end(action, sent_bytes, received_bytes);
+            self.state().received_bytes += received_bytes;
             result
         })
-    }
-}
-
-fn position(action: Action) -> usize {
-    Action::ALL.iter().position(|one| *one == action).unwrap_or_default()
-}
-
-/// An operation between its begin and its end. One that is dropped half way counts as none.
-struct UnderWay<'a> {
-    store: &'a DelayedStore,
-    began: Instant,
-}
-
-impl<'a> UnderWay<'a> {
-    fn begin(store: &'a DelayedStore) -> Self {
-        let mut state = store.state();
-        state.under_way += 1;
-        state.traffic.concurrent_max = state.traffic.concurrent_max.max(state.under_way);
-        drop(state);
-        Self { store, began: Instant::now() }
-    }
-
-    /// Operations come here in the order in which they end. Taking each that began after the last one
-    /// taken had ended gives the longest sequence (interval scheduling: Kleinberg and Tardos,
-    /// Algorithm Design, 4.1).
-    fn end(self, action: Action, sent_bytes: u64, received_bytes: u64) {
-        let mut state = self.store.state();
-        state.traffic.operations += 1;
-        state.by_action[position(action)] += 1;
-        state.traffic.sent_bytes += sent_bytes;
-        state.traffic.received_bytes += received_bytes;
-        if state.sequence_ended.is_none_or(|ended| ended <= self.began) {
-            state.traffic.sequential_round_trips += 1;
-            state.sequence_ended = Some(Instant::now());
-        }
-    }
-}
-
-impl Drop for UnderWay<'_> {
-    fn drop(&mut self) {
-        let mut state = self.store.state();
-        state.under_way = state.under_way.saturating_sub(1);
     }
 }
 
@@ -200,32 +131,32 @@ impl Store for DelayedStore {
     }
 
     fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        self.run(Action::Create, body.len() as u64, self.inner.create(key, body), none)
+        self.run(body.len() as u64, self.inner.create(key, body), none)
     }
 
     fn put<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        self.run(Action::Put, body.len() as u64, self.inner.put(key, body), none)
+        self.run(body.len() as u64, self.inner.put(key, body), none)
     }
 
     fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes> {
-        self.run(Action::Get, 0, self.inner.get_bounded(key, max_bytes), |body| body.len() as u64)
+        self.run(0, self.inner.get_bounded(key, max_bytes), |body| body.len() as u64)
     }
 
     fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
-        self.run(Action::GetRange, 0, self.inner.get_range(key, range), |body| body.len() as u64)
+        self.run(0, self.inner.get_range(key, range), |body| body.len() as u64)
     }
 
     fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta> {
-        self.run(Action::Stat, 0, self.inner.stat(key), none)
+        self.run(0, self.inner.stat(key), none)
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
         let bytes = |list: &Vec<ObjectMeta>| LISTED_BYTES * list.len() as u64;
-        self.run(Action::List, 0, self.inner.list(prefix), bytes)
+        self.run(0, self.inner.list(prefix), bytes)
     }
 
     fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
-        self.run(Action::Delete, 0, self.inner.delete(key), none)
+        self.run(0, self.inner.delete(key), none)
     }
 }
 
@@ -237,11 +168,9 @@ mod tests {
     use bytes::Bytes;
 
     use super::{DelayedStore, Latency};
-    use crate::store::action::Action;
     use crate::store::client::{Client, Pending};
-    use crate::store::contract::check_contract;
+    use crate::store::contract::{check_contract, key};
     use crate::store::error::StoreError;
-    use crate::store::key::Key;
     use crate::store::memory::MemoryStore;
 
     fn delayed(milliseconds: u64, bytes_per_second: Option<u64>) -> (DelayedStore, Client) {
@@ -250,32 +179,9 @@ mod tests {
         (store.clone(), Client::new(Arc::new(store)).unwrap())
     }
 
-    fn key(name: &str) -> Key {
-        Key::new(name).unwrap()
-    }
-
     #[test]
     fn a_delayed_store_keeps_the_contract() {
         check_contract(|| Arc::new(delayed(0, Some(10 << 30)).0));
-    }
-
-    #[test]
-    fn operations_one_after_another_are_sequential_and_those_at_once_are_one_round_trip() {
-        let (store, client) = delayed(40, None);
-        for name in ["a", "b", "c"] {
-            client.create(&key(name), Bytes::from_static(b"12")).unwrap();
-        }
-        assert_eq!(store.traffic().sequential_round_trips, 3);
-        let pending: Vec<_> = (0..8)
-            .map(|n| client.create_in_background(key(&format!("p{n}")), Bytes::from_static(b"1")))
-            .collect();
-        pending.into_iter().try_for_each(Pending::wait).unwrap();
-        let traffic = store.traffic();
-        assert_eq!((traffic.operations, traffic.sent_bytes, store.count(Action::Create)), (11, 14, 11));
-        assert!((4..=5).contains(&traffic.sequential_round_trips), "{traffic:?}");
-        assert!(traffic.concurrent_max >= 4, "{traffic:?}");
-        store.clear();
-        assert_eq!(store.traffic(), super::Traffic::default());
     }
 
     #[test]
@@ -291,13 +197,13 @@ mod tests {
         let began = Instant::now();
         client.get(&key("a")).unwrap();
         assert!(began.elapsed() >= Duration::from_millis(45), "{:?}", began.elapsed());
-        assert_eq!(store.traffic().received_bytes, 25_000);
+        assert_eq!(store.received_bytes(), 25_000);
     }
 
     #[test]
     fn failures_wait_too_and_are_passed_on() {
-        let (store, client) = delayed(5, None);
+        let (client, began) = (delayed(5, None).1, Instant::now());
         assert!(matches!(client.get(&key("missing")), Err(StoreError::NotFound { .. })));
-        assert_eq!(store.traffic().sequential_round_trips, 1);
+        assert!(began.elapsed() >= Duration::from_millis(5), "{:?}", began.elapsed());
     }
 }

@@ -352,14 +352,9 @@ mod tests {
     use crate::store::Store;
     use crate::store::action::Action;
     use crate::store::client::Client;
-    use crate::store::contract::check_contract;
+    use crate::store::contract::{check_contract, key};
     use crate::store::error::StoreError;
-    use crate::store::key::Key;
     use crate::store::memory::MemoryStore;
-
-    fn key(name: &str) -> Key {
-        Key::new(name).unwrap()
-    }
 
     fn faulty(plan: FaultPlan) -> (MemoryStore, FaultyStore, Client) {
         let memory = MemoryStore::new();

@@ -20,14 +20,8 @@ pub struct Operation {
     pub action: Action,
     /// Of which object; of a listing, the prefix.
     pub key: String,
-    /// The bytes asked for, of a ranged read.
-    pub range: Option<Range<u64>>,
     /// Body bytes that came back.
     pub read_bytes: u64,
-    /// Body bytes that were sent, whether or not they were taken.
-    pub written_bytes: u64,
-    /// Whether it returned `Ok`.
-    pub ok: bool,
 }
 
 /// Wraps a store and records. Clones share the record.
@@ -53,21 +47,6 @@ impl RecordingStore {
         self.log().iter().filter(|one| one.action == action && one.key.starts_with(prefix)).count()
     }
 
-    /// Body bytes that came back from keys that begin with `prefix`.
-    pub fn read_bytes(&self, prefix: &str) -> u64 {
-        self.log().iter().filter(|one| one.key.starts_with(prefix)).map(|one| one.read_bytes).sum()
-    }
-
-    /// Body bytes that were sent to keys that begin with `prefix`.
-    pub fn written_bytes(&self, prefix: &str) -> u64 {
-        self.log().iter().filter(|one| one.key.starts_with(prefix)).map(|one| one.written_bytes).sum()
-    }
-
-    /// Forgets everything so far.
-    pub fn clear(&self) {
-        self.log().clear();
-    }
-
     /// The record stays whole even where a thread died holding it.
     fn log(&self) -> MutexGuard<'_, Vec<Operation>> {
         self.log.lock().unwrap_or_else(PoisonError::into_inner)
@@ -76,26 +55,19 @@ impl RecordingStore {
     /// Runs one operation and writes it down; `read_bytes` counts what a success brought.
     fn record<'a, T: 'a>(
         &'a self,
-        mut operation: Operation,
+        action: Action,
+        key: &str,
         run: impl Future<Output = Result<T, StoreError>> + Send + 'a,
         read_bytes: impl FnOnce(&T) -> usize + Send + 'a,
     ) -> StoreFuture<'a, T> {
+        let key = key.to_owned();
         Box::pin(async move {
             let result = run.await;
-            operation.ok = result.is_ok();
-            operation.read_bytes = result.as_ref().map_or(0, read_bytes) as u64;
-            self.log().push(operation);
+            let read_bytes = result.as_ref().map_or(0, read_bytes) as u64;
+            self.log().push(Operation { action, key, read_bytes });
             result
         })
     }
-}
-
-fn operation(action: Action, key: impl ToString) -> Operation {
-    Operation { action, key: key.to_string(), range: None, read_bytes: 0, written_bytes: 0, ok: false }
-}
-
-fn writing(action: Action, key: &Key, body: &Bytes) -> Operation {
-    Operation { written_bytes: body.len() as u64, ..operation(action, key) }
 }
 
 impl Store for RecordingStore {
@@ -112,33 +84,32 @@ impl Store for RecordingStore {
     }
 
     fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        self.record(writing(Action::Create, key, &body), self.inner.create(key, body), |_| 0)
+        self.record(Action::Create, key.as_str(), self.inner.create(key, body), |_| 0)
     }
 
     fn put<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
-        self.record(writing(Action::Put, key, &body), self.inner.put(key, body), |_| 0)
+        self.record(Action::Put, key.as_str(), self.inner.put(key, body), |_| 0)
     }
 
     fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes> {
         let run = self.inner.get_bounded(key, max_bytes);
-        self.record(operation(Action::Get, key), run, Bytes::len)
+        self.record(Action::Get, key.as_str(), run, Bytes::len)
     }
 
     fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
-        let asked = Operation { range: Some(range.clone()), ..operation(Action::GetRange, key) };
-        self.record(asked, self.inner.get_range(key, range), Bytes::len)
+        self.record(Action::GetRange, key.as_str(), self.inner.get_range(key, range), Bytes::len)
     }
 
     fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta> {
-        self.record(operation(Action::Stat, key), self.inner.stat(key), |_| 0)
+        self.record(Action::Stat, key.as_str(), self.inner.stat(key), |_| 0)
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
-        self.record(operation(Action::List, prefix), self.inner.list(prefix), |_| 0)
+        self.record(Action::List, prefix, self.inner.list(prefix), |_| 0)
     }
 
     fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
-        self.record(operation(Action::Delete, key), self.inner.delete(key), |_| 0)
+        self.record(Action::Delete, key.as_str(), self.inner.delete(key), |_| 0)
     }
 }
 
@@ -171,12 +142,8 @@ mod tests {
         client.get(&key).unwrap();
         client.list("packs/").unwrap();
         assert_eq!(store.count(Action::Create, "packs/"), 2);
-        assert_eq!(store.written_bytes(""), 8);
-        assert_eq!((store.read_bytes("packs/"), store.read_bytes("index/")), (7, 0));
         let log = store.operations();
-        assert_eq!(log.iter().map(|one| one.ok).collect::<Vec<_>>(), [true, false, true, true, true]);
-        assert_eq!((log[2].action, log[2].range.clone()), (Action::GetRange, Some(1..3)));
-        store.clear();
-        assert!(store.operations().is_empty());
+        assert_eq!(log.iter().map(|one| one.read_bytes).collect::<Vec<_>>(), [0, 0, 2, 5, 0]);
+        assert_eq!((log[2].action, log[2].key.as_str()), (Action::GetRange, "packs/00/a"));
     }
 }

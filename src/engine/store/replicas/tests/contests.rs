@@ -59,17 +59,16 @@ fn writers_that_see_different_replicas_never_both_win_a_contested_key() {
 
 #[test]
 fn a_replica_that_stalls_holds_up_no_delete_and_is_brought_up_to_date_later() {
-    let slow = Slow::new(0);
-    let (_, mut stores) = memories(3);
-    stores[2] = Arc::new(slow.clone());
+    let (memories, mut stores) = memories(3);
+    let slow = slow_down(&mut stores[2], 0);
     let set = ReplicatedStore::new(opened(stores), SetOptions::default(), None).unwrap();
     let client = Client::new(Arc::new(set)).unwrap();
     client.create(&key("packs/00/a"), body("3")).unwrap();
-    slow.set(60_000);
+    slow.set_round_trip(60_000);
     let began = Instant::now();
     client.delete(&key("packs/00/a")).unwrap();
     assert!(began.elapsed() < Duration::from_secs(50), "{:?}", began.elapsed());
-    slow.set(0);
+    slow.set_round_trip(0);
     assert_eq!(drain(&client), 0);
-    assert!(slow.inner.is_empty());
+    assert!(memories[2].is_empty());
 }

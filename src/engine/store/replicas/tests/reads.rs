@@ -55,9 +55,8 @@ fn what_does_not_verify_is_read_elsewhere_next_and_who_returns_damage_is_left() 
 
 #[test]
 fn slow_reads_are_hedged_within_the_budget() {
-    let slow = Slow::new(0);
     let (_, mut stores) = memories(2);
-    stores[0] = Arc::new(slow.clone());
+    let slow = slow_down(&mut stores[0], 0);
     let mut replicas = opened(stores);
     replicas[0].spec.weight = 1000;
     let client = Client::new(Arc::new(ReplicatedStore::new(replicas, quick(), None).unwrap())).unwrap();
@@ -67,7 +66,7 @@ fn slow_reads_are_hedged_within_the_budget() {
     for _ in 0..200 {
         read();
     }
-    slow.set(600);
+    slow.set_round_trip(600);
     let before = hedged();
     for _ in 0..6 {
         read();
@@ -79,21 +78,20 @@ fn slow_reads_are_hedged_within_the_budget() {
 
 #[test]
 fn reads_leave_a_replica_that_stalls_and_come_back_to_it() {
-    let slow = Slow::new(0);
     let (_, mut stores) = memories(3);
-    stores[0] = Arc::new(slow.clone());
+    let slow = slow_down(&mut stores[0], 0);
     let client = client_of(stores);
     for n in 0..60 {
         client.create(&key(&format!("packs/00/{n}")), body("0123456789")).unwrap();
     }
     let began = Instant::now();
-    slow.set(60_000);
+    slow.set_round_trip(60_000);
     for n in 0..60 {
         assert_eq!(client.get_range(&key(&format!("packs/00/{n}")), 0..4).unwrap(), body("0123"));
     }
     client.list("packs/").unwrap();
     assert!(began.elapsed() < Duration::from_secs(50), "{:?}", began.elapsed());
-    slow.set(0);
+    slow.set_round_trip(0);
     // The breaker lets a trial through after a while, and then everything.
     let member = &client.store().replicas().unwrap().set().members()[0];
     let deadline = Instant::now() + Duration::from_secs(30);
@@ -106,12 +104,11 @@ fn reads_leave_a_replica_that_stalls_and_come_back_to_it() {
 
 #[test]
 fn a_replica_that_stands_still_from_the_start_does_not_hold_up_large_reads() {
-    let slow = Slow::new(0);
     let (_, mut stores) = memories(3);
-    stores[2] = Arc::new(slow.clone());
+    let slow = slow_down(&mut stores[2], 0);
     let large = Bytes::from(vec![7; 6 << 20]);
     client_of(stores.clone()).create(&key("packs/00/a"), large.clone()).unwrap();
-    slow.set(600_000);
+    slow.set_round_trip(600_000);
     let client = client_of(stores);
     let began = Instant::now();
     for _ in 0..6 {
@@ -224,7 +221,7 @@ fn large_reads_come_from_all_replicas_at_once_in_proportion_to_their_speed() {
         }
     });
     let took = began.elapsed().as_secs_f64();
-    let received: Vec<u64> = delayed.iter().map(|one| one.traffic().received_bytes).collect();
+    let received: Vec<u64> = delayed.iter().map(|one| one.received_bytes()).collect();
     let all: u64 = received.iter().sum();
     // Pieces that are dealt out before anything is known go evenly, and a few reads are hedged.
     let unknown = PIECE_BYTES * PIECES_PER_REPLICA as u64;

@@ -8,8 +8,7 @@ fn a_bad_copy_is_found_passed_over_and_replaced() {
     let client = client_of(stores);
     let name = key("packs/00/a");
     client.create(&name, body("good")).unwrap();
-    memories[0].delete_now(&name).unwrap();
-    memories[0].create_now(&name, &body("evil")).unwrap();
+    memories[0].overwrite(&name, body("evil"));
     memories[2].delete_now(&name).unwrap();
     let found = client.rescue(&name, 100, &|copy| *copy == body("good"));
     assert_eq!(found, Some(Rescued { body: body("good"), is_everywhere: true }));
@@ -38,8 +37,7 @@ fn healing_looks_at_every_copy_of_a_replica_that_is_left_alone_for_its_damage() 
     let names: Vec<Key> = (0..9).map(|n| key(&format!("packs/00/{n}"))).collect();
     for name in &names {
         client.create(name, body("good")).unwrap();
-        memories[0].delete_now(name).unwrap();
-        memories[0].create_now(name, &body("evil")).unwrap();
+        memories[0].overwrite(name, body("evil"));
     }
     let set = client.store().replicas().unwrap().set();
     names.iter().take(3).for_each(|name| set.members()[0].returned_damage(name));
@@ -57,8 +55,7 @@ fn the_only_good_copy_is_taken_from_a_replica_that_is_left_alone() {
     let (client, name) = (client_of(stores), key("packs/00/a"));
     client.create(&name, body("good")).unwrap();
     for memory in &memories[1..] {
-        memory.delete_now(&name).unwrap();
-        memory.create_now(&name, &body("evil")).unwrap();
+        memory.overwrite(&name, body("evil"));
     }
     let member = &client.store().replicas().unwrap().set().members()[0];
     (0..3).for_each(|n| member.returned_damage(&key(&format!("packs/01/{n}"))));
@@ -73,8 +70,7 @@ fn a_damaged_pack_that_could_not_be_replaced_stays_queued() {
     let (memories, stores) = memories(2);
     let (client, name) = (client_of(stores), key("packs/00/a"));
     client.create(&name, body("good")).unwrap();
-    memories[1].delete_now(&name).unwrap();
-    memories[1].create_now(&name, &body("evil")).unwrap();
+    memories[1].overwrite(&name, body("evil"));
     let set = client.store().replicas().unwrap().set();
     set.missed(&set.members()[1], &name, Task::Put);
     assert_eq!(drain(&client), 1, "which of the two is good is not known");

@@ -5,9 +5,8 @@ use super::*;
 #[test]
 fn a_replica_that_stalls_holds_nobody_up_and_gets_what_it_missed_later() {
     let dir = tempfile::tempdir().unwrap();
-    let slow = Slow::new(60_000);
-    let (_, mut stores) = memories(3);
-    stores[2] = Arc::new(slow.clone());
+    let (memories, mut stores) = memories(3);
+    let slow = slow_down(&mut stores[2], 60_000);
     let set = ReplicatedStore::new(opened(stores.clone()), quick(), Some(dir.path())).unwrap();
     let client = Client::new(Arc::new(set)).unwrap();
     let began = Instant::now();
@@ -18,34 +17,31 @@ fn a_replica_that_stalls_holds_nobody_up_and_gets_what_it_missed_later() {
     assert!(began.elapsed() < Duration::from_secs(50), "{:?}", began.elapsed());
     // Killed here: nothing but the journal is left.
     drop(client);
-    slow.set(0);
+    slow.set_round_trip(0);
     let set = ReplicatedStore::new(opened(stores), quick(), Some(dir.path())).unwrap();
     assert_eq!(set.set().members()[2].queue.len(), 21);
     let client = Client::new(Arc::new(set)).unwrap();
     assert_eq!(drain(&client), 0);
-    assert_eq!(slow.inner.len(), 21);
+    assert_eq!(memories[2].len(), 21);
 }
 
 #[test]
 fn a_put_that_arrives_late_takes_itself_out_of_the_queue() {
-    let slow = Slow::new(500);
-    let (_, mut stores) = memories(3);
-    stores[1] = Arc::new(slow.clone());
+    let (memories, mut stores) = memories(3);
+    slow_down(&mut stores[1], 500);
     let client = client_of(stores);
     client.create(&key("packs/00/a"), body("x")).unwrap();
     let queued = || client.store().replicas().unwrap().set().members()[1].queue.len();
     assert_eq!(queued(), 1);
     client.with_replicas(|set| set.settle(Duration::from_secs(5))).unwrap();
-    assert_eq!((queued(), slow.inner.len()), (0, 1));
+    assert_eq!((queued(), memories[1].len()), (0, 1));
 }
 
 #[test]
 fn a_replica_that_has_fallen_silent_is_waited_for_once() {
-    let slow = Slow::new(60_000);
     let (_, mut stores) = memories(3);
-    let latency = Latency { round_trip: Duration::from_millis(50), bytes_per_second: None };
-    stores[0] = Arc::new(DelayedStore::new(Arc::clone(&stores[0]), latency));
-    stores[1] = Arc::new(slow.clone());
+    slow_down(&mut stores[0], 50);
+    slow_down(&mut stores[1], 60_000);
     // With the default limits, a write to the silent one stays open for a minute.
     let set = ReplicatedStore::new(opened(stores), SetOptions::default(), None).unwrap();
     let client = Client::new(Arc::new(set)).unwrap();

@@ -17,10 +17,9 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::time::{Clock, Timestamp};
 use crate::store::Store;
 use crate::store::client::Client;
-use crate::store::contract::check_contract;
+use crate::store::contract::{check_contract, key};
 use crate::store::directory::DirectoryStore;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
 use crate::store::memory::MemoryStore;
 use crate::store::probe::{Property, probe, spare_key};
 use crate::store::remote::wrap;
@@ -31,10 +30,6 @@ use crate::store::s3::features::Extra;
 use crate::store::s3::options::S3Options;
 use crate::store::tuning::Tuning;
 use crate::store::vault::LockMode;
-
-fn key(name: &str) -> Key {
-    Key::new(name).unwrap()
-}
 
 fn client(store: S3Store) -> Client {
     Client::new(Arc::new(store)).unwrap()
