@@ -58,7 +58,7 @@ pub struct Change {
     pub fields: Vec<&'static str>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct DiffSummary {
     pub schema: &'static str,
     pub added: u64,
@@ -169,17 +169,7 @@ impl<'a, 'r> Diff<'a, 'r> {
         options: DiffOptions,
         see: &'a mut dyn FnMut(Change) -> Result<(), BrowseError>,
     ) -> Self {
-        let summary = DiffSummary {
-            schema: DIFF_SCHEMA,
-            added: 0,
-            removed: 0,
-            modified: 0,
-            metadata: 0,
-            type_changed: 0,
-            added_bytes: 0,
-            removed_bytes: 0,
-            unreadable: Unreadable::default(),
-        };
+        let summary = DiffSummary { schema: DIFF_SCHEMA, ..DiffSummary::default() };
         Self { reading, options, see, live: None, without_attachments: false, levels: Vec::new(), summary }
     }
 

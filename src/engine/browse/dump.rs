@@ -27,7 +27,7 @@ const DUMP_SCHEMA: &str = "lifeboat.dump/1";
 /// Maximum number of damaged files listed by name; all are counted.
 const NAMED_MAX: usize = 1000;
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub struct DumpReport {
     pub schema: &'static str,
     pub entries: u64,
@@ -57,17 +57,7 @@ impl DumpReport {
     }
 
     fn new() -> Self {
-        Self {
-            schema: DUMP_SCHEMA,
-            entries: 0,
-            content_bytes: 0,
-            sockets: 0,
-            incomplete: 0,
-            incomplete_entries: Vec::new(),
-            damaged: 0,
-            damaged_files: Vec::new(),
-            unreadable: Unreadable::default(),
-        }
+        Self { schema: DUMP_SCHEMA, ..Self::default() }
     }
 
     fn note_fault(&mut self, path: &[u8], entry: &Entry) {

@@ -48,7 +48,7 @@ pub struct FindOptions {
     pub skips_repeats: bool,
 }
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub struct FindReport {
     pub schema: &'static str,
     pub snapshots: u64,
@@ -147,15 +147,7 @@ pub fn find(
         path_depends: !matcher.paths.is_empty(),
         open: Vec::new(),
         near: SimilarPaths::new(&options.patterns),
-        report: FindReport {
-            schema: FIND_SCHEMA,
-            snapshots: 0,
-            without_path: 0,
-            entries: 0,
-            found: 0,
-            near: Vec::new(),
-            unreadable: Unreadable::default(),
-        },
+        report: FindReport { schema: FIND_SCHEMA, ..FindReport::default() },
     };
     for snapshot in reading.with_roots_ahead(snapshots) {
         reading.monitor.event(Event::Current(&snapshot.id.short()));

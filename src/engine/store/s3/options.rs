@@ -44,7 +44,7 @@ const SINGLE_TIMEOUT_MAX: Duration = Duration::from_secs(86_400);
 const LOCK_DEFAULT: Duration = Duration::from_secs(30 * 86_400);
 
 /// The location of a bucket, and how to access it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct S3Options {
     pub bucket: String,
     /// The beginning of every key: empty, or ending in `/`.
@@ -106,24 +106,9 @@ impl S3Options {
         let mut options = Self {
             bucket: checked_bucket(bucket)?,
             prefix: checked_prefix(prefix)?,
-            endpoint: None,
-            region: None,
-            path_style: false,
-            profile: None,
-            ca_bundle: None,
-            proxy: None,
-            sse: None,
-            sse_kms_key: None,
-            request_payer: false,
-            storage_class: None,
-            other_class: None,
             checksum: Some(Checksum::Crc32),
             timeout: TIMEOUT_DEFAULT,
-            connect_timeout: None,
-            first_byte_timeout: None,
-            stall_timeout: None,
-            lock: None,
-            uses_proxy: false,
+            ..Self::default()
         };
         let mut seen: Vec<&str> = Vec::new();
         let mut related = Related::default();
