@@ -10,6 +10,7 @@ use rustix::fs::{Advice, FallocateFlags};
 
 use crate::sys::disk::{self, Disk};
 use crate::sys::error::{SysError, SysResult};
+use crate::sys::holders::{Holder, holders};
 use crate::sys::stat::Stat;
 
 /// Direct reads need buffers at multiples of the sector size, which is at most this.
@@ -126,15 +127,9 @@ impl Device {
                 && fs::metadata(&descriptor)
                     .is_ok_and(|it| it.file_type().is_block_device() && it.rdev() == number)
         };
-        let listed = |directory: String| fs::read_dir(directory).into_iter().flatten().flatten();
-        let processes =
-            listed("/proc".into()).filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
-        let is_writer = |id: &u32| listed(format!("/proc/{id}/fd")).any(|entry| writes(entry.path()));
-        let name = |id: u32| {
-            let program = fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
-            format!("{} (process {id})", program.trim())
-        };
-        processes.filter(|id| *id != std::process::id()).filter(is_writer).map(name).collect()
+        let is_writer = |holder: &Holder| holder.descriptors().any(|entry| writes(entry.path()));
+        let name = |holder: Holder| format!("{} (process {})", holder.program, holder.process);
+        holders().into_iter().filter(is_writer).map(name).collect()
     }
 }
 
@@ -147,17 +142,7 @@ fn describe(path: &Path, number: (u32, u32), size_bytes: u64) -> Disk {
     let directory = fs::canonicalize(sys_directory(number)).unwrap_or_default();
     let name = directory.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned()).to_string_lossy().into_owned();
-    let plain = Disk {
-        name: name.clone(),
-        path: String::new(),
-        size_bytes,
-        sector_bytes: 512,
-        wwn: None,
-        serial: None,
-        model: None,
-        is_read_only: fs::read_to_string(directory.join("ro")).is_ok_and(|text| text.trim() != "0"),
-        backing_file: None,
-        partitions: Vec::new(),
-    };
+    let is_read_only = fs::read_to_string(directory.join("ro")).is_ok_and(|text| text.trim() != "0");
+    let plain = Disk { name: name.clone(), sector_bytes: 512, is_read_only, ..Disk::default() };
     Disk { path, size_bytes, ..disk::disk(&name).unwrap_or(plain) }
 }

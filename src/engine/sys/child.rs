@@ -9,11 +9,12 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::PathBuf;
 use std::process::{Command, ExitStatus};
 use std::sync::mpsc::{self, Receiver};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
 use crate::sys::error::show_path;
+use crate::sys::parallel::lock;
 
 /// Maximum bytes kept from the end of a program's output.
 pub(super) const TAIL_MAX_BYTES: usize = 16 << 10;
@@ -152,11 +153,6 @@ fn keep(kept: &mut (Vec<u8>, bool), new: &[u8], max_bytes: usize, end: End) {
             *is_cut |= excess > 0;
         }
     }
-}
-
-/// Ignores poisoning: the bytes stay valid even if a thread panicked.
-fn lock(state: &Mutex<(Vec<u8>, bool)>) -> std::sync::MutexGuard<'_, (Vec<u8>, bool)> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

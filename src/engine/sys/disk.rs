@@ -18,7 +18,7 @@ const SECTOR_BYTES: u64 = 512;
 /// How deep devices may be stacked: loop on LVM on LUKS on md …
 const STACK_MAX: usize = 16;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Disk {
     /// The kernel's name: `sda`.
     pub name: String,
@@ -68,13 +68,6 @@ pub fn disk(name: &str) -> Option<Disk> {
     };
     let wwn = reported("E:ID_WWN_WITH_EXTENSION=").or_else(|| reported("E:ID_WWN="));
     let serial = reported("E:ID_SERIAL_SHORT=");
-    let mut partitions: Vec<String> = fs::read_dir(&sys)
-        .into_iter()
-        .flatten()
-        .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
-        .filter(|part| sys.join(part).join("partition").exists())
-        .collect();
-    partitions.sort();
     Some(Disk {
         name: name.to_owned(),
         path: format!("/dev/{name}"),
@@ -87,8 +80,22 @@ pub fn disk(name: &str) -> Option<Disk> {
         model: read(&sys.join("device/model")),
         is_read_only: read(&sys.join("ro")).is_some_and(|text| text != "0"),
         backing_file: read(&sys.join("loop/backing_file")).map(PathBuf::from),
-        partitions,
+        partitions: partitions(&sys),
     })
+}
+
+/// The names in `directory`, sorted; none if it cannot be listed.
+fn listed(directory: &Path) -> Vec<String> {
+    let entries = fs::read_dir(directory).into_iter().flatten();
+    let mut names: Vec<String> =
+        entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()).collect();
+    names.sort();
+    names
+}
+
+/// The partitions of the device whose sysfs directory is `directory`.
+fn partitions(directory: &Path) -> Vec<String> {
+    listed(directory).into_iter().filter(|part| directory.join(part).join("partition").exists()).collect()
 }
 
 fn read(path: &Path) -> Option<String> {
@@ -182,15 +189,8 @@ fn rise(class: &Path, name: &str, is_made: bool, found: &mut Vec<(String, bool)>
     }
     found.push((name.to_owned(), is_made));
     let directory = class.join(name);
-    let listed = |directory: &Path| {
-        let entries = fs::read_dir(directory).into_iter().flatten();
-        let mut names: Vec<String> =
-            entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()).collect();
-        names.sort();
-        names
-    };
-    for part in listed(&directory).iter().filter(|part| directory.join(part).join("partition").exists()) {
-        rise(class, part, false, found);
+    for part in partitions(&directory) {
+        rise(class, &part, false, found);
     }
     for holder in listed(&directory.join("holders")) {
         rise(class, &holder, true, found);

@@ -36,12 +36,16 @@ impl Holder {
         identity(format!("/proc/{}/cwd", self.process))
     }
 
+    /// The links to what the process has open, as far as we may see them.
+    pub fn descriptors(&self) -> impl Iterator<Item = DirEntry> {
+        fs::read_dir(format!("/proc/{}/fd", self.process)).into_iter().flatten().flatten()
+    }
+
     /// Regular files that the process has open for writing, except its standard streams. This takes system calls
     /// for each of its descriptors.
     pub fn files(&self) -> Vec<Identity> {
         let is_other = |name: &str| name.parse::<u32>().is_ok_and(|number| number > 2);
-        let open = fs::read_dir(format!("/proc/{}/fd", self.process)).into_iter().flatten().flatten();
-        let open = open.filter(|entry| entry.file_name().to_str().is_some_and(is_other));
+        let open = self.descriptors().filter(|entry| entry.file_name().to_str().is_some_and(is_other));
         // The link's own mode shows how the file was opened.
         let open = open.filter(|entry| entry.metadata().is_ok_and(|link| link.mode() & 0o200 != 0));
         let files = open.filter_map(|entry| fs::metadata(entry.path()).ok()).filter(|stat| stat.is_file());

@@ -7,6 +7,7 @@
 use std::collections::{HashMap, HashSet};
 use std::fs::File;
 use std::io;
+use std::os::unix::fs::FileExt as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -193,7 +194,7 @@ impl Run<'_> {
         if self.slot_way(number) == WriteMode::InPlace {
             if reader.size != items.get(number).size || !holes.is_empty() {
                 let file = self.open_slot(dir, number)?;
-                content::set_len(&file, items.get(number).size).map_err(named)?;
+                file.set_len(items.get(number).size).map_err(named)?;
                 for hole in holes {
                     content::punch_hole(&file, hole.offset, hole.len).map_err(named)?;
                 }
@@ -217,7 +218,7 @@ impl Run<'_> {
             let mut left = reader.buffer.as_slice();
             for (offset, len) in segments(holes, want.content_at, u64::from(want.len)) {
                 let (now, after) = left.split_at(len as usize);
-                content::write_all_at(&file, now, offset).map_err(named)?;
+                file.write_all_at(now, offset).map_err(named)?;
                 left = after;
             }
             if self.stopped() {
@@ -307,7 +308,7 @@ impl Reader<'_> {
 
     fn is_at(&mut self, want: &Placement, offset: u64) -> bool {
         self.buffer.resize(want.len as usize, 0);
-        content::read_exact_at(self.file, &mut self.buffer, offset).is_ok()
+        self.file.read_exact_at(&mut self.buffer, offset).is_ok()
             && self.run.source.chunk_id(&self.buffer) == want.id
     }
 
@@ -339,7 +340,7 @@ impl Reader<'_> {
                 let step = ((window - data.len()) as u64).min(self.size - read) as usize;
                 let at = data.len();
                 data.resize(at + step, 0);
-                if content::read_exact_at(self.file, &mut data[at..], read).is_err() {
+                if self.file.read_exact_at(&mut data[at..], read).is_err() {
                     return moved;
                 }
                 read += step as u64;

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::fs::File;
 use std::io;
+use std::os::unix::fs::FileExt as _;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -152,7 +153,7 @@ impl<'r> Writer<'r> {
         let skip_zeros = run.options.sparse && is_new;
         let write = || -> SysResult<u64> {
             if is_simple && (skip_zeros || !holes.is_empty()) {
-                content::set_len(&file, item.size).map_err(named)?;
+                file.set_len(item.size).map_err(named)?;
             }
             let mut written = 0;
             for (content_at, bytes) in pieces(items.placements(), group, block) {
@@ -308,7 +309,7 @@ impl Run<'_> {
 
     fn prepare(&self, file: &File, number: u32) -> io::Result<()> {
         let size = self.plan.items.get(number).size;
-        content::set_len(file, size)?;
+        file.set_len(size)?;
         if self.is_dense(number) && size >= PREALLOCATE_MIN_BYTES {
             content::expect_room(file, size)?;
         }
@@ -477,7 +478,7 @@ fn write_content(
     for (offset, len) in segments(holes, content_at, bytes.len() as u64) {
         let (now, after) = left.split_at(len as usize);
         left = after;
-        if skip_zeros { write_nonzero(file, now, offset)? } else { content::write_all_at(file, now, offset)? }
+        if skip_zeros { write_nonzero(file, now, offset)? } else { file.write_all_at(now, offset)? }
     }
     Ok(())
 }
@@ -491,14 +492,14 @@ fn write_nonzero(file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
         let is_zero = end - at == ZERO_RUN_BYTES && bytes[at..end].iter().all(|byte| *byte == 0);
         if is_zero {
             if start < at {
-                content::write_all_at(file, &bytes[start..at], offset + start as u64)?;
+                file.write_all_at(&bytes[start..at], offset + start as u64)?;
             }
             start = end;
         }
         at = end;
     }
     if start < bytes.len() {
-        content::write_all_at(file, &bytes[start..], offset + start as u64)?;
+        file.write_all_at(&bytes[start..], offset + start as u64)?;
     }
     Ok(())
 }

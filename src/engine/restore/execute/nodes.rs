@@ -13,7 +13,7 @@ use crate::restore::summary::Failure;
 use crate::sys::error::{SysError, SysResult, show_path};
 use crate::sys::parallel;
 use crate::sys::stat::FileKind;
-use crate::sys::target::{Special, TargetDir, content};
+use crate::sys::target::{Special, TargetDir};
 
 /// Entries that a worker takes at once.
 const STEP: usize = 128;
@@ -165,7 +165,7 @@ impl Run<'_> {
             EntryKind::File => {
                 let file = dir.create_file(name)?;
                 let named = |error| SysError::new("set the length of", self.path(number), error);
-                let lengthen = || if item.size > 0 { content::set_len(&file, item.size) } else { Ok(()) };
+                let lengthen = || if item.size > 0 { file.set_len(item.size) } else { Ok(()) };
                 return self.fill_new(dir, number, &file, || lengthen().map_err(named));
             }
             EntryKind::Symlink => {

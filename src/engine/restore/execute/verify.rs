@@ -2,6 +2,7 @@
 //! during the comparison.
 
 use std::fs::File;
+use std::os::unix::fs::FileExt as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::repo::tree::EntryKind;
@@ -12,7 +13,6 @@ use crate::restore::plan::items::{Action, Hole, Placement};
 use crate::restore::source::Source;
 use crate::sys::error::SysResult;
 use crate::sys::parallel;
-use crate::sys::target::content;
 
 /// Chunks that a worker takes at once.
 const STEP: usize = 32;
@@ -99,7 +99,7 @@ pub fn has_chunk(
     buffer.resize(placement.len as usize, 0);
     let mut start = 0;
     for (offset, len) in segments(holes, placement.content_at, u64::from(placement.len)) {
-        if content::read_exact_at(file, &mut buffer[start..start + len as usize], offset).is_err() {
+        if file.read_exact_at(&mut buffer[start..start + len as usize], offset).is_err() {
             return false;
         }
         start += len as usize;

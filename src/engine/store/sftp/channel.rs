@@ -4,7 +4,7 @@
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader, BufWriter};
@@ -13,6 +13,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
 use crate::store::sftp::wire::{self, Attributes, FolderEntry, Reply, Request, StatusCode, Verb};
+use crate::sys::parallel::lock;
 
 const VERSION: u32 = 3;
 const PACKET_MAX_BYTES: u32 = 1 << 20;
@@ -53,14 +54,14 @@ impl Channel {
 
     async fn ask(&self, request: Request) -> Result<Reply, SftpError> {
         let (id, (tell, reply)) = (self.next_id.fetch_add(1, Ordering::Relaxed), oneshot::channel());
-        locked(&self.waiting).as_mut().map_err(|error| error.clone())?.insert(id, tell);
+        lock(&self.waiting).as_mut().map_err(|error| error.clone())?.insert(id, tell);
         self.outbox.send(request.finish(id)).map_err(|_| SftpError::Ended)?;
         match reply.await {
             Ok(Reply::Status(code, message)) if code != StatusCode::Ok => {
                 Err(SftpError::Status(code, message))
             }
             Ok(reply) => Ok(reply),
-            Err(_) => Err(locked(&self.waiting).as_ref().err().cloned().unwrap_or(SftpError::Ended)),
+            Err(_) => Err(lock(&self.waiting).as_ref().err().cloned().unwrap_or(SftpError::Ended)),
         }
     }
 
@@ -129,10 +130,6 @@ impl Drop for Channel {
     }
 }
 
-fn locked(waiting: &Mutex<Waiting>) -> MutexGuard<'_, Waiting> {
-    waiting.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Writes packets until the channel is dropped. If that fails, ssh is ending, which the reader notices.
 async fn transmit(mut packets: mpsc::UnboundedReceiver<Vec<u8>>, output: ChildStdin) -> std::io::Result<()> {
     let mut output = BufWriter::new(output);
@@ -151,13 +148,13 @@ async fn deliver(mut input: BufReader<ChildStdout>, waiting: Arc<Mutex<Waiting>>
             Ok(received) => received,
             Err(error) => break error,
         };
-        match locked(&waiting).as_mut().ok().and_then(|all| all.remove(&id)) {
+        match lock(&waiting).as_mut().ok().and_then(|all| all.remove(&id)) {
             // Some requests are never awaited.
             Some(asker) => drop(asker.send(reply)),
             None => break SftpError::Garbled,
         }
     };
-    *locked(&waiting) = Err(ending);
+    *lock(&waiting) = Err(ending);
 }
 
 async fn receive(input: &mut BufReader<ChildStdout>) -> Result<(u32, Reply), SftpError> {

@@ -5,7 +5,7 @@
 
 use std::collections::{HashSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Mutex, OnceLock};
 
 use ring::rand::{SecureRandom as _, SystemRandom};
 
@@ -15,6 +15,7 @@ use crate::store::reserve;
 use crate::store::sftp::session::{Handle, POSIX_RENAME, Sftp, WINDOW_BYTES, if_possible, send};
 use crate::store::sftp::wire::{Request, Verb};
 use crate::store::ssh::fault::Fault;
+use crate::sys::parallel::lock;
 
 /// File name prefix of unfinished writes, as in a local directory.
 pub const DRAFT: &str = "write-";
@@ -34,11 +35,6 @@ pub struct Memory {
     pub lacks_sync: AtomicBool,
 }
 
-/// Ignores poisoning: these collections are valid whatever is in them.
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// An object on its way.
 struct Writing<'a> {
     key: &'a Key,
@@ -51,7 +47,7 @@ impl Sftp {
     pub async fn write(&self, key: &Key, body: &[u8], replace: bool, memory: &Memory) -> Result<(), Fault> {
         let turn = usize::from(blake3::hash(key.as_str().as_bytes()).as_bytes()[0]) % memory.turns.len();
         let _turn = if key.is_contested() { Some(memory.turns[turn].lock().await) } else { None };
-        let leftovers = std::mem::take(&mut *locked(&memory.leftovers));
+        let leftovers = std::mem::take(&mut *lock(&memory.leftovers));
         for draft in leftovers {
             drop(send(self.raw.remove(draft)));
         }
@@ -74,7 +70,7 @@ impl Sftp {
     async fn write_anyhow(&self, writing: &Writing<'_>) -> Result<(), Fault> {
         let written = match self.write_once(writing).await {
             Err(Fault::NotFound) => {
-                locked(&writing.memory.durable).clear();
+                lock(&writing.memory.durable).clear();
                 self.write_once(writing).await
             }
             Err(Fault::Failed { .. } | Fault::Full) if reserve::is_for(writing.key) => {
@@ -96,7 +92,7 @@ impl Sftp {
         let draft = self.draft_path()?;
         let written = self.write_through(&draft, writing).await;
         if written.is_err() && if_possible(self.raw.remove(draft.clone()).await).is_err() {
-            locked(&writing.memory.leftovers).push(draft);
+            lock(&writing.memory.leftovers).push(draft);
         }
         written
     }
@@ -112,7 +108,7 @@ impl Sftp {
         let Writing { key, body, replace, memory } = *writing;
         let (folder, target) = (key.split().0, self.path(key.as_str()));
         // A file is durable only once every name in its path is, whoever made the folders.
-        let is_new = !locked(&memory.durable).contains(folder);
+        let is_new = !lock(&memory.durable).contains(folder);
         let folders = if is_new { ancestry(key) } else { vec![folder] };
         let _permit = self.permit(folders.len() + 1).await?;
         let mut making = Vec::new();
@@ -149,7 +145,7 @@ impl Sftp {
             return Err(Fault::failed("its disk gives back other bytes than were written"));
         }
         self.place(draft, &target, replace, &directories).await.map_err(denied)?;
-        locked(&memory.durable).insert(folder.to_owned());
+        lock(&memory.durable).insert(folder.to_owned());
         Ok(())
     }
 

@@ -3,8 +3,9 @@
 //! This uses the C library, because users may come from LDAP or systemd as well as from `/etc/passwd`.
 
 use std::collections::HashMap;
-use std::ffi::{CStr, CString, c_char};
+use std::ffi::{CStr, CString, c_char, c_int};
 use std::hash::Hash;
+use std::mem::MaybeUninit;
 use std::ptr;
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -76,18 +77,28 @@ impl<K: Eq + Hash, V: Clone> Cache<K, V> {
     }
 }
 
-/// Calls a `get…_r` function with growing buffers; `None` if there is no entry or the lookup fails.
-fn with_buffer<T>(mut call: impl FnMut(&mut [c_char]) -> Result<Option<T>, i32>) -> Option<T> {
+/// A `get…_r` function of the C library: it looks up a `K` and fills in an `E`.
+type GetEntry<K, E> = unsafe extern "C" fn(K, *mut E, *mut c_char, usize, *mut *mut E) -> c_int;
+
+/// Calls `get` with growing buffers; `None` if there is no entry or the lookup fails. The strings of the
+/// entry live until `read` returns.
+///
+/// # Safety
+/// `get` is a `get…_r` function, and `key` is an id or points to a NUL-terminated string.
+unsafe fn look_up<K: Copy, E, T>(get: GetEntry<K, E>, key: K, read: fn(&E) -> Option<T>) -> Option<T> {
     let mut buffer: Vec<c_char> = vec![0; FIRST_TRY_BYTES];
     loop {
-        match call(&mut buffer) {
-            Ok(found) => return found,
-            Err(libc::ERANGE) if buffer.len() < LONGEST_BYTES => {
+        let (mut entry, mut result) = (MaybeUninit::<E>::zeroed(), ptr::null_mut());
+        // SAFETY: the caller vouches for `key`, the other pointers are to live locals, and the length fits.
+        match unsafe { get(key, entry.as_mut_ptr(), buffer.as_mut_ptr(), buffer.len(), &mut result) } {
+            // SAFETY: the call succeeded, so `result` is null or points to `entry`, which it has filled in.
+            0 => return unsafe { result.as_ref() }.and_then(read),
+            libc::ERANGE if buffer.len() < LONGEST_BYTES => {
                 let longer = buffer.len() * 4;
                 buffer.resize(longer, 0);
             }
-            Err(libc::EINTR) => {}
-            Err(_) => return None,
+            libc::EINTR => {}
+            _ => return None,
         }
     }
 }
@@ -105,37 +116,13 @@ unsafe fn text_of(text: *const c_char) -> Option<Arc<str>> {
 }
 
 fn lookup_user_name(uid: u32) -> Option<Arc<str>> {
-    with_buffer(|buffer| {
-        // SAFETY: an all-zero passwd (numbers and null pointers) is a valid value of the C struct.
-        let mut entry: libc::passwd = unsafe { std::mem::zeroed() };
-        let mut result = ptr::null_mut();
-        // SAFETY: all pointers are to live locals, and the length is that of the buffer.
-        let status =
-            unsafe { libc::getpwuid_r(uid, &mut entry, buffer.as_mut_ptr(), buffer.len(), &mut result) };
-        match (status, result.is_null()) {
-            (0, true) => Ok(None),
-            // SAFETY: the call succeeded, so the name points to a string in `buffer`.
-            (0, false) => Ok(unsafe { text_of(entry.pw_name) }),
-            _ => Err(status),
-        }
-    })
+    // SAFETY: the key is an id, and the name is a string of the entry.
+    unsafe { look_up(libc::getpwuid_r, uid, |entry| text_of(entry.pw_name)) }
 }
 
 fn lookup_group_name(gid: u32) -> Option<Arc<str>> {
-    with_buffer(|buffer| {
-        // SAFETY: an all-zero group (numbers and null pointers) is a valid value of the C struct.
-        let mut entry: libc::group = unsafe { std::mem::zeroed() };
-        let mut result = ptr::null_mut();
-        // SAFETY: all pointers are to live locals, and the length is that of the buffer.
-        let status =
-            unsafe { libc::getgrgid_r(gid, &mut entry, buffer.as_mut_ptr(), buffer.len(), &mut result) };
-        match (status, result.is_null()) {
-            (0, true) => Ok(None),
-            // SAFETY: the call succeeded, so the name points to a string in `buffer`.
-            (0, false) => Ok(unsafe { text_of(entry.gr_name) }),
-            _ => Err(status),
-        }
-    })
+    // SAFETY: the key is an id, and the name is a string of the entry.
+    unsafe { look_up(libc::getgrgid_r, gid, |entry| text_of(entry.gr_name)) }
 }
 
 fn lookup_uid(name: &str) -> Option<u32> {
@@ -145,39 +132,20 @@ fn lookup_uid(name: &str) -> Option<u32> {
 /// The account `name`, if there is one here; never cached.
 pub fn account(name: &str) -> Option<Account> {
     let name = CString::new(name).ok()?;
-    with_buffer(|buffer| {
-        // SAFETY: an all-zero passwd (numbers and null pointers) is a valid value of the C struct.
-        let mut entry: libc::passwd = unsafe { std::mem::zeroed() };
-        let mut result = ptr::null_mut();
-        // SAFETY: `name` is NUL-terminated, all pointers are to live locals, and the length is right.
-        let status = unsafe {
-            libc::getpwnam_r(name.as_ptr(), &mut entry, buffer.as_mut_ptr(), buffer.len(), &mut result)
-        };
-        match (status, result.is_null()) {
-            (0, true) => Ok(None),
-            (0, false) => {
-                // SAFETY: the call succeeded, so the directory points to a string in `buffer`.
-                let home = unsafe { text_of(entry.pw_dir) };
-                let home = home.map(|home| home.to_string()).unwrap_or_default();
-                Ok(Some(Account { uid: entry.pw_uid, gid: entry.pw_gid, home }))
-            }
-            _ => Err(status),
-        }
-    })
+    let read = |entry: &libc::passwd| {
+        // SAFETY: the directory is a string of the entry.
+        let home = unsafe { text_of(entry.pw_dir) };
+        let home = home.map(|home| home.to_string()).unwrap_or_default();
+        Some(Account { uid: entry.pw_uid, gid: entry.pw_gid, home })
+    };
+    // SAFETY: `name` is NUL-terminated, and outlives the call.
+    unsafe { look_up(libc::getpwnam_r, name.as_ptr(), read) }
 }
 
 fn lookup_gid(name: &str) -> Option<u32> {
     let name = CString::new(name).ok()?;
-    with_buffer(|buffer| {
-        // SAFETY: an all-zero group (numbers and null pointers) is a valid value of the C struct.
-        let mut entry: libc::group = unsafe { std::mem::zeroed() };
-        let mut result = ptr::null_mut();
-        // SAFETY: `name` is NUL-terminated, all pointers are to live locals, and the length is right.
-        let status = unsafe {
-            libc::getgrnam_r(name.as_ptr(), &mut entry, buffer.as_mut_ptr(), buffer.len(), &mut result)
-        };
-        if status == 0 { Ok((!result.is_null()).then_some(entry.gr_gid)) } else { Err(status) }
-    })
+    // SAFETY: `name` is NUL-terminated, and outlives the call.
+    unsafe { look_up(libc::getgrnam_r, name.as_ptr(), |entry| Some(entry.gr_gid)) }
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Writes file contents: positioned writes, preallocation and holes.
+//! Manages the space of a file: preallocation and holes. Parts that are never written remain holes.
 
 use std::fs::File;
 use std::io;
@@ -8,20 +8,6 @@ use rustix::fs::{FallocateFlags, StatVfs};
 use rustix::io::Errno;
 
 use crate::sys::habits::{is_in_memory, is_unsupported};
-
-/// Writes all of `bytes` at `offset`. Parts that are never written remain holes.
-pub fn write_all_at(file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
-    file.write_all_at(bytes, offset)
-}
-
-pub fn read_exact_at(file: &File, bytes: &mut [u8], offset: u64) -> io::Result<()> {
-    file.read_exact_at(bytes, offset)
-}
-
-/// Sets the file's length, by truncating it or adding a hole.
-pub fn set_len(file: &File, size_bytes: u64) -> io::Result<()> {
-    file.set_len(size_bytes)
-}
 
 /// Reserves space for the range without changing the length, so that a full disk is detected early and the
 /// file is contiguous. Does nothing if the file system does not support it.
@@ -68,12 +54,7 @@ pub fn punch_hole(file: &File, offset: u64, length_bytes: u64) -> io::Result<()>
 }
 
 fn allocate(file: &File, flags: FallocateFlags, offset: u64, length: u64) -> Result<(), Errno> {
-    loop {
-        match rustix::fs::fallocate(file, flags, offset, length) {
-            Err(Errno::INTR) => {}
-            result => return result,
-        }
-    }
+    rustix::io::retry_on_intr(|| rustix::fs::fallocate(file, flags, offset, length))
 }
 
 fn write_zeros(file: &File, mut offset: u64, mut length: u64) -> io::Result<()> {
@@ -95,13 +76,13 @@ mod tests {
     #[test]
     fn what_is_not_written_or_is_punched_takes_no_space_and_reads_as_zeros() {
         let file = tempfile::tempfile().unwrap();
-        set_len(&file, 8 << 20).unwrap();
-        write_all_at(&file, &[7; 1 << 20], 1 << 20).unwrap();
+        file.set_len(8 << 20).unwrap();
+        file.write_all_at(&[7; 1 << 20], 1 << 20).unwrap();
         assert!(file.metadata().unwrap().blocks() * 512 <= 2 << 20);
         punch_hole(&file, 1 << 20, 1 << 20).unwrap();
         assert!(file.metadata().unwrap().blocks() * 512 <= 1 << 20);
         let mut bytes = vec![1; 4 << 20];
-        read_exact_at(&file, &mut bytes, 0).unwrap();
+        file.read_exact_at(&mut bytes, 0).unwrap();
         assert!(bytes.iter().all(|byte| *byte == 0));
         assert_eq!(file.metadata().unwrap().len(), 8 << 20);
     }
@@ -109,10 +90,10 @@ mod tests {
     #[test]
     fn zeros_written_for_want_of_holes_are_as_many_as_asked() {
         let file = tempfile::tempfile().unwrap();
-        write_all_at(&file, &[7; 200_002], 0).unwrap();
+        file.write_all_at(&[7; 200_002], 0).unwrap();
         write_zeros(&file, 1, 200_000).unwrap();
         let mut bytes = vec![1; 200_002];
-        read_exact_at(&file, &mut bytes, 0).unwrap();
+        file.read_exact_at(&mut bytes, 0).unwrap();
         assert_eq!((bytes[0], bytes[200_001]), (7, 7));
         assert!(bytes[1..200_001].iter().all(|byte| *byte == 0));
     }
