@@ -55,7 +55,7 @@ pub fn execute(
         Err(error) => {
             run.give_up_all();
             run.close_again();
-            run.journal.flush()?;
+            run.journal.flush();
             return Err(error);
         }
     };

@@ -78,21 +78,15 @@ pub trait Source: Sync {
     /// Records that the block at `offset` of a pack is damaged in all copies, for the next backup.
     fn record_damage(&self, _pack: PackName, _offset: u32) {}
     /// Reads one chunk from any location that has it.
-    fn chunk(&self, _id: &ChunkId) -> Option<Bytes> {
-        None
-    }
+    fn chunk(&self, id: &ChunkId) -> Option<Bytes>;
     /// True if the store reports which packs must be warmed up before reading.
     fn reports_warmth(&self) -> bool {
         false
     }
     /// Reports for each of `packs` whether it can be read now.
-    fn warmth(&self, packs: &[PackRef]) -> Result<Vec<Warmth>, SourceError> {
-        Ok(vec![Warmth::Warm; packs.len()])
-    }
+    fn warmth(&self, packs: &[PackRef]) -> Result<Vec<Warmth>, SourceError>;
     /// Asks the store to make `packs` readable.
-    fn warm_up(&self, _packs: &[PackRef], _how: WarmUp) -> Result<(), SourceError> {
-        Ok(())
-    }
+    fn warm_up(&self, packs: &[PackRef], how: WarmUp) -> Result<(), SourceError>;
     /// The id of a data chunk with these contents.
     fn chunk_id(&self, plain: &[u8]) -> ChunkId;
     fn chunker(&self) -> Result<Chunker, SourceError>;

@@ -187,12 +187,7 @@ pub struct Journal {
 impl Journal {
     /// Opens the journal at `path`, starting afresh unless `resumed` is set. `kept` lists the pre-existing
     /// files to keep.
-    pub fn open(
-        path: &Path,
-        resumed: bool,
-        made_target: bool,
-        kept: impl Iterator<Item = PathHash>,
-    ) -> Result<Self, RestoreError> {
+    pub fn open(path: &Path, resumed: bool, made_target: bool, kept: impl Iterator<Item = PathHash>) -> Self {
         let open = || {
             path.parent().map_or(Ok(()), file::create_private_dir)?;
             if !resumed {
@@ -214,27 +209,25 @@ impl Journal {
         }
         let state = Mutex::new(open().map(|file| (file, lines)));
         let journal = Self { path: path.to_path_buf(), state };
-        journal.flush()?;
-        Ok(journal)
+        journal.flush();
+        journal
     }
 
     /// Records a finished file; the record may be buffered until the next [`Journal::flush`].
-    pub fn done(&self, path: &[u8], size: u64, mtime: Timestamp) -> Result<(), RestoreError> {
+    pub fn done(&self, path: &[u8], size: u64, mtime: Timestamp) {
         let hash = hex::encode(&path_hash(path));
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let line = format!("done {hash} {size} {} {}\n", mtime.seconds, mtime.nanos);
-        let Ok((_, lines)) = state.as_mut() else { return Ok(()) };
+        let Ok((_, lines)) = state.as_mut() else { return };
         lines.extend_from_slice(line.as_bytes());
         if lines.len() >= BUFFER_BYTES {
             self.write(&mut state);
         }
-        Ok(())
     }
 
     /// Writes buffered records.
-    pub fn flush(&self) -> Result<(), RestoreError> {
+    pub fn flush(&self) {
         self.write(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner));
-        Ok(())
     }
 
     fn write(&self, state: &mut Result<(File, Vec<u8>), SysError>) {
@@ -263,14 +256,14 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("restores/x.journal");
         let time = Timestamp { seconds: -5, nanos: 7 };
-        let journal = Journal::open(&path, false, true, [path_hash(b"/a")].into_iter()).unwrap();
-        journal.done(b"/a", 10, time).unwrap();
-        journal.flush().unwrap();
+        let journal = Journal::open(&path, false, true, [path_hash(b"/a")].into_iter());
+        journal.done(b"/a", 10, time);
+        journal.flush();
         drop(journal);
         std::fs::OpenOptions::new().append(true).open(&path).unwrap().write_all(b"done 12").unwrap();
-        let journal = Journal::open(&path, true, false, [path_hash(b"/kept")].into_iter()).unwrap();
-        journal.done(b"/b", 11, time).unwrap();
-        journal.flush().unwrap();
+        let journal = Journal::open(&path, true, false, [path_hash(b"/kept")].into_iter());
+        journal.done(b"/b", 11, time);
+        journal.flush();
         let past = Past::read(&path).unwrap();
         assert!(past.is_done(b"/a", 10, time) && past.is_done(b"/b", 11, time));
         assert!(!past.is_done(b"/a", 11, time) && !past.is_done(b"/c", 10, time));
@@ -284,10 +277,9 @@ mod tests {
     fn a_journal_that_cannot_be_kept_ends_no_restore_and_says_why() {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("restores"), "no directory").unwrap();
-        let journal =
-            Journal::open(&dir.path().join("restores/x"), false, false, std::iter::empty()).unwrap();
-        journal.done(b"/a", 10, Timestamp::default()).unwrap();
-        journal.flush().unwrap();
+        let journal = Journal::open(&dir.path().join("restores/x"), false, false, std::iter::empty());
+        journal.done(b"/a", 10, Timestamp::default());
+        journal.flush();
         assert!(matches!(journal.remove(), Err(RestoreError::Journal(_))));
     }
 

@@ -66,9 +66,7 @@ impl<'r> Writer<'r> {
     /// Writes the contents of a job's block; `frame` is its data, or the reason why it could not be read.
     pub fn write_job(&mut self, schedule: &Schedule, job: &Job, frame: Result<Bytes, String>) {
         self.write_block(schedule, job, frame);
-        if let Err(error) = self.run.journal.flush() {
-            self.run.stop(error);
-        }
+        self.run.journal.flush();
     }
 
     fn lose_block(&mut self, schedule: &Schedule, job: &Job, why: &str) {

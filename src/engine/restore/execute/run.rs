@@ -139,7 +139,7 @@ impl<'a> Run<'a> {
         let kept = (0..items.len())
             .filter(|number| items.get(*number).action == Action::Kept)
             .map(|number| path_hash(&items.path(number)));
-        let journal = Journal::open(&plan.journal, plan.resumes, plan.makes_target, kept)?;
+        let journal = Journal::open(&plan.journal, plan.resumes, plan.makes_target, kept);
         let resolver = Resolver::new(&options.owners);
         let (ways, unreachable) = open_ways(&target, items);
         let run = Self {
@@ -289,8 +289,6 @@ impl<'a> Run<'a> {
 
     fn note_done(&self, number: u32) {
         let item = self.plan.items.get(number);
-        if let Err(error) = self.journal.done(&self.plan.items.path(number), item.size, item.mtime) {
-            self.stop(error);
-        }
+        self.journal.done(&self.plan.items.path(number), item.size, item.mtime);
     }
 }
