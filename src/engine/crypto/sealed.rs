@@ -95,14 +95,12 @@ pub fn open_header(identities: &[Identity], prefix: &[u8]) -> Result<SealedHeade
 impl SealedHeader {
     /// Length of the plaintext of an object of `sealed_len` bytes.
     pub fn plaintext_len(&self, sealed_len: u64) -> Result<u64, CryptoError> {
-        Ok(self.layout(sealed_len)?.plaintext_len)
+        Ok(layout(self.header_len, sealed_len)?.plaintext_len)
     }
 
     /// The bytes of the object that contain the pieces covering `plain`.
     pub fn sealed_range(&self, plain: Range<u64>, sealed_len: u64) -> Result<Range<u64>, CryptoError> {
-        let payload = self.layout(sealed_len)?.sealed_range(plain)?;
-        let header_len = self.header_len as u64;
-        Ok(payload.start + header_len..payload.end + header_len)
+        range_behind(self.header_len, plain, sealed_len)
     }
 
     /// Decrypts the range `plain`. `pieces` must be exactly the bytes given by `sealed_range`.
@@ -112,7 +110,7 @@ impl SealedHeader {
         sealed_len: u64,
         pieces: &[u8],
     ) -> Result<Vec<u8>, CryptoError> {
-        self.payload_key.open(self.layout(sealed_len)?, plain, pieces)
+        self.payload_key.open(layout(self.header_len, sealed_len)?, plain, pieces)
     }
 
     /// Like [`SealedHeader::open_range`], in the memory of `buffer`, which has the pieces from `start` on.
@@ -123,7 +121,7 @@ impl SealedHeader {
         buffer: Vec<u8>,
         start: usize,
     ) -> Result<Vec<u8>, CryptoError> {
-        self.payload_key.open_in_place(self.layout(sealed_len)?, plain, buffer, start)
+        self.payload_key.open_in_place(layout(self.header_len, sealed_len)?, plain, buffer, start)
     }
 
     /// Like [`SealedHeader::open_range`], but damage yields wrong plaintext instead of an error. The caller
@@ -134,15 +132,21 @@ impl SealedHeader {
         sealed_len: u64,
         pieces: &[u8],
     ) -> Result<Vec<u8>, CryptoError> {
-        self.payload_key.open_damaged(self.layout(sealed_len)?, plain, pieces)
+        self.payload_key.open_damaged(layout(self.header_len, sealed_len)?, plain, pieces)
     }
+}
 
-    fn layout(&self, sealed_len: u64) -> Result<Layout, CryptoError> {
-        sealed_len
-            .checked_sub(self.header_len as u64)
-            .and_then(Layout::of_sealed)
-            .ok_or(CryptoError::Length { sealed_len })
-    }
+fn layout(header_len: usize, sealed_len: u64) -> Result<Layout, CryptoError> {
+    sealed_len
+        .checked_sub(header_len as u64)
+        .and_then(Layout::of_sealed)
+        .ok_or(CryptoError::Length { sealed_len })
+}
+
+/// The bytes that contain the pieces covering `plain`, in an object with a header of `header_len` bytes.
+fn range_behind(header_len: usize, plain: Range<u64>, sealed_len: u64) -> Result<Range<u64>, CryptoError> {
+    let payload = layout(header_len, sealed_len)?.sealed_range(plain)?;
+    Ok(payload.start + header_len as u64..payload.end + header_len as u64)
 }
 
 impl std::fmt::Debug for SealedHeader {
@@ -155,12 +159,7 @@ impl std::fmt::Debug for SealedHeader {
 ///
 /// The guess lets header and range be fetched together; `SealedHeader::sealed_range` is authoritative.
 pub fn expected_sealed_range(plain: Range<u64>, sealed_len: u64) -> Result<Range<u64>, CryptoError> {
-    let payload = sealed_len
-        .checked_sub(X25519_HEADER_LEN as u64)
-        .and_then(Layout::of_sealed)
-        .ok_or(CryptoError::Length { sealed_len })?
-        .sealed_range(plain)?;
-    Ok(payload.start + X25519_HEADER_LEN as u64..payload.end + X25519_HEADER_LEN as u64)
+    range_behind(X25519_HEADER_LEN, plain, sealed_len)
 }
 
 #[cfg(test)]
