@@ -4,6 +4,7 @@ use std::fmt;
 
 use crate::browse::error::BrowseError;
 use crate::repo::tree::lookup::show;
+use crate::sys::path::{absolute, names_in};
 
 /// A path in a snapshot, as its components from the root down. The root is the empty list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -12,8 +13,7 @@ pub struct SnapPath(Vec<Vec<u8>>);
 impl SnapPath {
     /// Parses `/a/b`, `a/b` or `/a//b/`, which are all the same path; skips `.`.
     pub fn parse(text: &[u8]) -> Result<Self, BrowseError> {
-        let names = text.split(|byte| *byte == b'/').filter(|name| !name.is_empty() && *name != b".");
-        let names: Vec<Vec<u8>> = names.map(<[u8]>::to_vec).collect();
+        let names: Vec<Vec<u8>> = names_in(text).map(<[u8]>::to_vec).collect();
         if names.iter().any(|name| name == b".." || name.contains(&0)) {
             return Err(BrowseError::Path { path: show(text) });
         }
@@ -49,12 +49,7 @@ impl SnapPath {
 
     /// The path's bytes, with a `/` before every name; `/` for the root.
     pub fn to_bytes(&self) -> Vec<u8> {
-        let mut bytes = Vec::new();
-        self.0.iter().for_each(|name| push(&mut bytes, name));
-        if bytes.is_empty() {
-            bytes.push(b'/');
-        }
-        bytes
+        absolute(&self.0)
     }
 }
 

@@ -21,6 +21,26 @@ pub fn check_name(name: &[u8]) -> io::Result<()> {
     Err(io::Error::new(io::ErrorKind::InvalidInput, wrong))
 }
 
+/// The names in `path`, without empty ones and `.`.
+pub fn names_in(path: &[u8]) -> impl DoubleEndedIterator<Item = &[u8]> {
+    path.split(|byte| *byte == b'/').filter(|name| !name.is_empty() && *name != b".")
+}
+
+/// `names`, each with a `/` before it; empty if there are none.
+pub fn join(names: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Vec<u8> {
+    let mut path = Vec::new();
+    for name in names {
+        path.push(b'/');
+        path.extend_from_slice(name.as_ref());
+    }
+    path
+}
+
+/// Like [`join`], but `/` if there are no names.
+pub fn absolute(names: &[impl AsRef<[u8]>]) -> Vec<u8> {
+    if names.is_empty() { b"/".to_vec() } else { join(names) }
+}
+
 /// A root as the user named it, and the names below it.
 #[derive(Clone)]
 pub struct Place(Arc<Node>);

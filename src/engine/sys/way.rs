@@ -21,7 +21,7 @@ use crate::sys::dir::DirHandle;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::meta::xattrs::fd_path;
 use crate::sys::open;
-use crate::sys::path::Place;
+use crate::sys::path::{Place, names_in};
 use crate::sys::process;
 use crate::sys::stat::{FileKind, Stat};
 
@@ -112,8 +112,7 @@ impl<'a> Resolver<'a> {
             let below = target.as_deref().and_then(|target| path.strip_prefix(target));
             path = below.filter(|rest| rest.is_empty() || rest.starts_with(b"/")).unwrap_or(path);
         }
-        let names = path.split(|byte| *byte == b'/').filter(|name| !name.is_empty() && *name != b".");
-        self.left.extend(names.rev().map(|name| Step::Name(name.to_vec())));
+        self.left.extend(names_in(path).rev().map(|name| Step::Name(name.to_vec())));
         Ok(())
     }
 

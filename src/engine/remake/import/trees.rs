@@ -114,14 +114,3 @@ impl Directory {
         Ok((sink.tree(tree), self.totals))
     }
 }
-
-/// The names in `path`, without empty ones and `.`.
-pub fn names(path: &[u8]) -> Vec<&[u8]> {
-    path.split(|byte| *byte == b'/').filter(|name| !name.is_empty() && *name != b".").collect()
-}
-
-/// The absolute path of `names`.
-pub fn joined(names: &[impl AsRef<[u8]>]) -> Vec<u8> {
-    let path: Vec<u8> = names.iter().flat_map(|name| [b"/", name.as_ref()]).flatten().copied().collect();
-    if path.is_empty() { b"/".to_vec() } else { path }
-}

@@ -6,6 +6,7 @@
 
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 use crate::sys::error::show_path;
+use crate::sys::path::{join, names_in};
 use crate::text::escape;
 use crate::text::similar::{SIMILARITY_MIN, plain, similarity};
 
@@ -30,7 +31,7 @@ pub struct Found {
 impl Found {
     /// The absolute path, with links resolved; empty for the root.
     pub fn path(&self) -> Vec<u8> {
-        joined(&self.names)
+        join(&self.names)
     }
 }
 
@@ -101,7 +102,7 @@ pub fn look_up_near<E>(
             reached.pop();
             continue;
         }
-        let above = path_of(&reached);
+        let above = join(reached.iter().map(|entry| &entry.name));
         let mut entries = read(&above, reached.last().map_or(root, |entry| &entry.chunks), &name)
             .map_err(LookupError::Unreadable)?;
         let path = [&above[..], b"/", &name].concat();
@@ -174,17 +175,9 @@ impl Shortcut {
     }
 }
 
+/// The names in `path`, the last one first.
 fn names_of(path: &[u8]) -> Vec<Vec<u8>> {
-    let names = path.split(|byte| *byte == b'/').filter(|name| !name.is_empty() && *name != b".");
-    names.rev().map(<[u8]>::to_vec).collect()
-}
-
-fn path_of(entries: &[Entry]) -> Vec<u8> {
-    entries.iter().flat_map(|entry| [b"/", &entry.name[..]]).flatten().copied().collect()
-}
-
-fn joined(names: &[Vec<u8>]) -> Vec<u8> {
-    names.iter().flat_map(|name| [b"/", &name[..]]).flatten().copied().collect()
+    names_in(path).rev().map(<[u8]>::to_vec).collect()
 }
 
 /// The entries of `above` most similar to `name`; all of them if there are few.

@@ -11,6 +11,7 @@ use crate::base::ids::ChunkId;
 use crate::base::time::Timestamp;
 use crate::repo::tree::{Entry, EntryKind};
 use crate::restore::error::RestoreError;
+use crate::sys::path::join;
 use crate::sys::table::Table;
 
 /// Maximum entries in a plan. Guards against trees crafted to exhaust memory by repeating subtrees.
@@ -184,12 +185,7 @@ impl Items {
 
     /// The path of an entry below the target, starting with `/`.
     pub fn path(&self, item: u32) -> Vec<u8> {
-        let mut path = Vec::new();
-        for name in self.names(item) {
-            path.push(b'/');
-            path.extend_from_slice(name);
-        }
-        path
+        join(self.names(item))
     }
 
     /// An entry's uncommon metadata, if it has any.
@@ -365,12 +361,8 @@ pub struct Deletion {
 impl Deletion {
     /// The stray's path below the target.
     pub fn path(&self, items: &Items) -> Vec<u8> {
-        let mut path = if self.parent == ROOT { Vec::new() } else { items.path(self.parent) };
-        for name in self.below.iter().chain([&self.name]) {
-            path.push(b'/');
-            path.extend_from_slice(name);
-        }
-        path
+        let below = self.below.iter().chain([&self.name]).map(Vec::as_slice);
+        join(items.names(self.parent).into_iter().chain(below))
     }
 }
 

@@ -11,8 +11,8 @@ use crate::remake::import::error::ImportError;
 use crate::remake::import::restic::blobs::Blobs;
 use crate::remake::import::restic::files::Id;
 use crate::remake::import::restic::node::{Node, Trees};
-use crate::remake::import::trees::joined;
 use crate::sys::error::show_path;
+use crate::sys::path::absolute;
 
 pub struct Layout {
     /// The names of the directory that the top of restic's tree is.
@@ -68,7 +68,7 @@ fn shown(sources: &[Vec<Vec<u8>>]) -> Vec<String> {
     let mut sorted: Vec<&Vec<Vec<u8>>> = sources.iter().collect();
     sorted.sort();
     sorted.dedup();
-    sorted.into_iter().map(|names| show_path(&joined(names))).collect()
+    sorted.into_iter().map(|names| show_path(&absolute(names))).collect()
 }
 
 /// The names in a path of Unix or Windows; restic stores `C:\x` as `C/x`.

@@ -35,7 +35,7 @@ use crate::remake::import::restic::layout::Layout;
 use crate::remake::import::restic::listing::Original;
 use crate::remake::import::restic::resume::Lesson;
 use crate::remake::import::restic::walk::Seen;
-use crate::remake::import::trees::{Directory, Totals, joined};
+use crate::remake::import::trees::{Directory, Totals};
 use crate::remake::import::{Fate, Outcome, record};
 use crate::remake::rebuild::Loss;
 use crate::remake::sink::{Sink, with_sink};
@@ -46,6 +46,7 @@ use crate::repo::snapshot::{Imported, Snapshot};
 use crate::repo::tree::lookup::look_up;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 use crate::sys::error::show_path;
+use crate::sys::path::absolute;
 
 pub struct Importer<'a> {
     files: &'a Files,
@@ -201,7 +202,7 @@ impl Run<'_> {
         let Some(root) = ours.root.read().filter(|_| !self.memory.imported.contains(&theirs.id)) else {
             return Ok(());
         };
-        let top = joined(&self.layout(theirs)?.top);
+        let top = absolute(&self.layout(theirs)?.top);
         let Ok(found) = look_up(&root, &top, |_, list| self.place.indexed.read_tree(list)) else {
             return Ok(());
         };
@@ -256,7 +257,7 @@ fn put_in_place(
     original: &Original,
     sink: &mut Sink<'_>,
 ) -> Result<(ChunkList, Totals), RemakeError> {
-    let mut mode = if layout.sources.contains(&show_path(&joined(&layout.top))) { 0o700 } else { 0o755 };
+    let mut mode = if layout.sources.contains(&show_path(&absolute(&layout.top))) { 0o700 } else { 0o755 };
     layout.top.iter().rev().try_fold(top, |(chunks, totals), name| {
         let mut above = Directory::default();
         above.totals.add(name, &totals);

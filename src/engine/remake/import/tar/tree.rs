@@ -10,10 +10,11 @@ use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::remake::error::RemakeError;
 use crate::remake::import::tar::nodes::{Nodes, ROOT};
-use crate::remake::import::trees::{Directory, Totals, joined, names};
+use crate::remake::import::trees::{Directory, Totals};
 use crate::remake::sink::Sink;
 use crate::repo::tree::{ChunkList, Entry, EntryKind, check_entry};
 use crate::sys::error::show_path;
+use crate::sys::path::{absolute, names_in};
 use crate::sys::process;
 
 /// An archive with more topmost members is one source, or the snapshot's record would be too long.
@@ -32,7 +33,7 @@ pub struct Tree {
 
 impl Tree {
     pub fn new(top: &[u8]) -> Self {
-        let top_names: Vec<Vec<u8>> = names(top).into_iter().map(<[u8]>::to_vec).collect();
+        let top_names: Vec<Vec<u8>> = names_in(top).map(<[u8]>::to_vec).collect();
         let mut nodes = Nodes::new();
         let top = top_names.iter().fold(ROOT, |at, name| nodes.find_or_add(at, name));
         Self { nodes, top, top_names, links: 0, members: 0 }
@@ -41,12 +42,12 @@ impl Tree {
     /// The path of a member in the snapshot, without the first slash.
     pub fn shown(&self, path: &[u8]) -> Vec<u8> {
         let top = self.top_names.iter().map(Vec::as_slice);
-        joined(&top.chain(names(path)).collect::<Vec<_>>()).split_off(1)
+        absolute(&top.chain(names_in(path)).collect::<Vec<_>>()).split_off(1)
     }
 
     /// Puts `entry` at `path`, in the place of an earlier member of that name, as unpacking would.
     pub fn insert(&mut self, path: &[u8], mut entry: Entry) -> Result<(), &'static str> {
-        let names = names(path);
+        let names: Vec<&[u8]> = names_in(path).collect();
         if names.contains(&&b".."[..]) {
             return Err("its path has `..`, which could lead out of the archive");
         }
@@ -74,7 +75,7 @@ impl Tree {
 
     /// The node of the member with this path.
     pub fn find(&self, path: &[u8]) -> Option<usize> {
-        names(path).into_iter().try_fold(self.top, |at, name| self.nodes.find(at, name))
+        names_in(path).try_fold(self.top, |at, name| self.nodes.find(at, name))
     }
 
     /// Gives the member `target` the further name `path`.
@@ -113,7 +114,7 @@ impl Tree {
         if sources.len() <= SOURCES_MAX {
             return sources;
         }
-        vec![show_path(&joined(&self.top_names))]
+        vec![show_path(&absolute(&self.top_names))]
     }
 
     /// Stores all directories. Those that are no members get the time `time`.
