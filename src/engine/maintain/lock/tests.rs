@@ -1,6 +1,6 @@
 //! Tests of locks on the fake server: renewals and audits.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -59,13 +59,17 @@ fn in_days(fake: &Fake, days: i64) -> Option<Timestamp> {
     Some(Timestamp { seconds: fake.now() + days * DAY, nanos: 0 })
 }
 
+/// Nobody watches, and nobody interrupts.
+fn context() -> Context<'static> {
+    static INTERRUPT: LazyLock<Interrupt> = LazyLock::new(Interrupt::default);
+    Context { monitor: &Silent, interrupt: &INTERRUPT }
+}
+
 /// Plans and renews; returns the plan.
 fn renew(fake: &Fake, place: &Place, keys: &[Key], ledger: &mut Ledger) -> ExtendPlan {
-    let interrupt = Interrupt::default();
-    let context = Context { monitor: &Silent, interrupt: &interrupt };
     let policy = place.policy().unwrap();
-    let plan = extend::plan(place, &policy, keys, ledger, fake.time(), &context).unwrap();
-    let done = extend::execute(place, &plan, ledger, &context).unwrap();
+    let plan = extend::plan(place, &policy, keys, ledger, fake.time(), &context()).unwrap();
+    let done = extend::execute(place, &plan, ledger, &context()).unwrap();
     assert_eq!(done.renewed, plan.renewals.len() as u64, "{done:?}");
     plan
 }
@@ -175,6 +179,20 @@ fn overwrite(place: &Place, key: &Key, body: &'static str) {
     place.client.put(key, Bytes::from_static(body.as_bytes())).unwrap();
 }
 
+fn one_backup() -> Fixture {
+    let mut fixture = Fixture::new();
+    fixture.backup("one", &Spec::default().file("dir/a", &noise(1, 50_000)));
+    fixture
+}
+
+/// A repository with one snapshot, and its copy on a server that locks.
+fn locked_backup() -> (Fixture, Fake, Place) {
+    let (fixture, fake) = (one_backup(), Fake::locking());
+    let place = place(fake.store(LOCK));
+    fixture.keys("").iter().for_each(|key| place.client.create(key, fixture.get(key)).unwrap());
+    (fixture, fake, place)
+}
+
 fn protected(fixture: &Fixture) -> ChosenSnapshots {
     let census = take::now(fixture.open().repository()).unwrap();
     let kept = Kept::of(&census, Timestamp { seconds: 1_700_000_100, nanos: 0 });
@@ -194,12 +212,10 @@ fn a_tree_or_a_record_that_cannot_be_read_costs_nothing_else_its_lock() {
     }
     let garbage = key(&snapshot_name("three", 7));
     fixture.client.create(&garbage, Bytes::from_static(b"garbage")).unwrap();
-    let interrupt = Interrupt::default();
-    let context = Context { monitor: &Silent, interrupt: &interrupt };
     let found = protected(&fixture);
     assert_eq!((found.snapshots.len(), found.damaged.len()), (2, 1));
     let repository = fixture.open();
-    let references = References::of(&repository, found, &context).unwrap();
+    let references = References::of(&repository, found, &context()).unwrap();
     let (packs, troubles) = references.to_lock(&repository).unwrap();
     let kept: Vec<Key> = scope::packs(packs).unwrap();
     for key in [ChunkKind::Data, ChunkKind::Meta].iter().flat_map(|kind| fixture.packs_of(*kind)) {
@@ -211,29 +227,20 @@ fn a_tree_or_a_record_that_cannot_be_read_costs_nothing_else_its_lock() {
 
 #[test]
 fn what_is_whole_has_no_more_locked_than_it_needs() {
-    let mut fixture = Fixture::new();
-    fixture.backup("one", &Spec::default().file("dir/a", &noise(1, 50_000)));
-    let interrupt = Interrupt::default();
-    let context = Context { monitor: &Silent, interrupt: &interrupt };
+    let fixture = one_backup();
     let repository = fixture.open();
-    let none = References::of(&repository, ChosenSnapshots::default(), &context).unwrap();
+    let none = References::of(&repository, ChosenSnapshots::default(), &context()).unwrap();
     let (packs, troubles) = none.to_lock(&repository).unwrap();
     assert!(packs.is_empty() && troubles.is_empty(), "{packs:?} {troubles:?}");
 }
 
 #[test]
 fn an_audit_is_not_content_with_what_was_overwritten_nor_with_no_snapshot_at_all() {
-    let mut fixture = Fixture::new();
-    fixture.backup("one", &Spec::default().file("dir/a", &noise(1, 50_000)));
-    let fake = Fake::locking();
-    let place = place(fake.store(LOCK));
-    fixture.keys("").iter().for_each(|key| place.client.create(key, fixture.get(key)).unwrap());
-    let interrupt = Interrupt::default();
-    let context = Context { monitor: &Silent, interrupt: &interrupt };
+    let (fixture, fake, place) = locked_backup();
     let audited = |references: &References| -> PlaceAudit {
-        audit::audit(&place, references, QUESTION, &mut Ledger::default(), fake.time(), &context).unwrap()
+        audit::audit(&place, references, QUESTION, &mut Ledger::default(), fake.time(), &context()).unwrap()
     };
-    let references = References::of(&fixture.open(), protected(&fixture), &context).unwrap();
+    let references = References::of(&fixture.open(), protected(&fixture), &context()).unwrap();
     let whole = audited(&references);
     assert!(whole.is_met() && whole.snapshots.len() == 1, "{whole:?}");
     assert!(!audited(&References::default()).is_met(), "nothing is protected");
@@ -269,16 +276,10 @@ fn that_all_snapshots_have_vanished_is_told_and_that_there_never_was_one_is_not(
 #[test]
 #[ignore = "system"]
 fn evidence_stays_locked_for_as_long_as_it_is_to_be_kept_and_an_audit_tells_when_it_does_not() {
-    let mut fixture = Fixture::new();
-    fixture.backup("one", &Spec::default().file("dir/a", &noise(1, 50_000)));
-    let fake = Fake::locking();
-    let place = place(fake.store(LOCK));
-    fixture.keys("").iter().for_each(|key| place.client.create(key, fixture.get(key)).unwrap());
-    let interrupt = Interrupt::default();
-    let context = Context { monitor: &Silent, interrupt: &interrupt };
-    let references = References::of(&fixture.open(), protected(&fixture), &context).unwrap();
+    let (fixture, fake, place) = locked_backup();
+    let references = References::of(&fixture.open(), protected(&fixture), &context()).unwrap();
     let audited = || {
-        audit::audit(&place, &references, QUESTION, &mut Ledger::default(), fake.time(), &context).unwrap()
+        audit::audit(&place, &references, QUESTION, &mut Ledger::default(), fake.time(), &context()).unwrap()
     };
     let (drill, runbook) = ("evidence/runs/r-1/journal-00000000", "runbooks/site/00000001");
     put(&place, drill);
@@ -310,21 +311,15 @@ fn evidence_stays_locked_for_as_long_as_it_is_to_be_kept_and_an_audit_tells_when
 
 #[test]
 fn evidence_and_runbooks_that_somebody_deleted_are_told() {
-    let mut fixture = Fixture::new();
-    fixture.backup("one", &Spec::default().file("dir/a", &noise(1, 50_000)));
-    let fake = Fake::locking();
-    let place = place(fake.store(LOCK));
-    fixture.keys("").iter().for_each(|key| place.client.create(key, fixture.get(key)).unwrap());
-    let interrupt = Interrupt::default();
-    let context = Context { monitor: &Silent, interrupt: &interrupt };
-    let references = References::of(&fixture.open(), protected(&fixture), &context).unwrap();
+    let (fixture, fake, place) = locked_backup();
+    let references = References::of(&fixture.open(), protected(&fixture), &context()).unwrap();
     let records = ["evidence/runs/r-1/journal-00000000", "runbooks/site/00000001"];
     records.iter().for_each(|name| put(&place, name));
     fake.pass(10);
     records.iter().for_each(|name| place.client.delete(&key(name)).unwrap());
     // All snapshots are covered, and the plain listing shows neither object.
     let audit =
-        audit::audit(&place, &references, QUESTION, &mut Ledger::default(), fake.time(), &context).unwrap();
+        audit::audit(&place, &references, QUESTION, &mut Ledger::default(), fake.time(), &context()).unwrap();
     assert_eq!(audit.records, RecordCover { objects: 2, losing: 0, uncovered: 2 }, "{audit:?}");
     assert!(!audit.is_met() && audit.snapshots.iter().all(|one| one.cover == Cover::Covered), "{audit:?}");
     let missing: Vec<&str> =
@@ -338,8 +333,7 @@ fn evidence_and_runbooks_that_somebody_deleted_are_told() {
 
 #[test]
 fn a_condemned_pack_is_not_renewed_unless_a_snapshot_needs_it_after_all() {
-    let mut fixture = Fixture::new();
-    fixture.backup("one", &Spec::default().file("dir/a", &noise(1, 50_000)));
+    let fixture = one_backup();
     let packs = fixture.packs_of(ChunkKind::Data);
     let condemned = pack_name(packs[0].as_str()).unwrap();
     let newest = epoch_store::newest(&fixture.client, &fixture.keyring).unwrap();
@@ -349,8 +343,6 @@ fn a_condemned_pack_is_not_renewed_unless_a_snapshot_needs_it_after_all() {
     let repository = load_index(fixture.open().repository().clone()).unwrap();
     let live = repository.index().live_packs();
     assert!(!live.contains(&condemned) && !live.is_empty(), "{live:?}");
-    let interrupt = Interrupt::default();
-    let context = Context { monitor: &Silent, interrupt: &interrupt };
-    let references = References::of(&repository, protected(&fixture), &context).unwrap();
+    let references = References::of(&repository, protected(&fixture), &context()).unwrap();
     assert!(references.packs().contains(&condemned));
 }

@@ -7,9 +7,7 @@ use crate::store::archive::{WarmUp, WarmUpSpeed};
 
 #[test]
 fn a_copy_that_expires_during_the_wait_is_requested_again_but_not_forever() {
-    let mut world = World::default();
-    let entries = vec![world.file("a", &noise(900_000, 1))];
-    let origin = world.origin(entries);
+    let (world, origin) = World::of(&[("a", &noise(900_000, 1))]);
     let (how, interrupt) = (WarmUp { speed: WarmUpSpeed::Bulk, days: 1 }, &Interrupt::default());
     let warming = Warming { how, command: None, waits: true, poll: None, monitor: &Silent, interrupt };
     for (batches, is_warm) in [(2, true), (9, false)] {

@@ -29,17 +29,14 @@ fn the_overwrite_matrix() {
         (b"much longer than what the snapshot has", false, Overwrite::Always, true),
     ];
     for (there, same_time, overwrite, becomes) in cases {
-        let mut world = World::default();
-        let entries = vec![world.file("f", snapshot), world.file("new", b"new")];
-        let origin = world.origin(entries);
-        let place = Place::new();
+        let (world, origin) = World::of(&[("f", snapshot), ("new", b"new")]);
+        let mut place = Place::new();
         place.put("f", there);
         if same_time {
             place.set_time("f");
         }
-        let mut options = place.options.clone();
-        options.overwrite = overwrite;
-        let summary = world.restore(&origin, &options).unwrap();
+        place.options.overwrite = overwrite;
+        let summary = world.restore(&origin, &place.options).unwrap();
         assert_eq!(summary.kind(), None, "{summary:?}");
         let expected: &[u8] = if becomes { snapshot } else { there };
         assert_eq!(place.read("f"), expected, "{overwrite:?} {same_time}");
@@ -73,10 +70,8 @@ fn what_the_snapshot_does_not_have_whole_replaces_nothing() {
 
 #[test]
 fn an_unchanged_tree_is_neither_fetched_nor_written() {
-    let mut world = World::default();
-    let entries = vec![world.file("a", &noise(300_000, 1)), world.file("b", b"b")];
-    let origin = world.origin(entries);
-    let place = Place::new();
+    let (world, origin) = World::of(&[("a", &noise(300_000, 1)), ("b", b"b")]);
+    let mut place = Place::new();
     world.restore(&origin, &place.options).unwrap();
     let before = world.fetched_bytes();
     let ctime = place.target.join("a").metadata().unwrap().ctime_nsec();
@@ -84,17 +79,14 @@ fn an_unchanged_tree_is_neither_fetched_nor_written() {
     assert_eq!((summary.unchanged, summary.files, summary.requests), (2, 0, 0), "{summary:?}");
     assert_eq!(world.fetched_bytes(), before);
     assert_eq!(place.target.join("a").metadata().unwrap().ctime_nsec(), ctime);
-    let mut options = place.options.clone();
-    options.overwrite = Overwrite::Always;
-    let summary = world.restore(&origin, &options).unwrap();
+    place.options.overwrite = Overwrite::Always;
+    let summary = world.restore(&origin, &place.options).unwrap();
     assert_eq!((summary.unchanged, summary.files, summary.requests), (2, 0, 0), "{summary:?}");
 }
 
 #[test]
 fn metadata_alone_is_repaired_without_fetching() {
-    let mut world = World::default();
-    let entries = vec![world.file("a", b"text")];
-    let origin = world.origin(entries);
+    let (world, origin) = World::of(&[("a", b"text")]);
     let place = Place::new();
     world.restore(&origin, &place.options).unwrap();
     let path = place.target.join("a");
@@ -107,10 +99,8 @@ fn metadata_alone_is_repaired_without_fetching() {
 #[test]
 fn only_the_chunks_that_differ_are_fetched() {
     for (size, change) in [(1 << 20, 0), (24 << 20, 0), (1 << 20, 1), (24 << 20, 2)] {
-        let mut world = World::default();
         let data = noise(size, 7);
-        let entries = vec![world.file("disk", &data)];
-        let origin = world.origin(entries);
+        let (world, origin) = World::of(&[("disk", &data)]);
         let place = Place::new();
         let mut old = data.clone();
         match change {
@@ -133,9 +123,7 @@ fn only_the_chunks_that_differ_are_fetched() {
 
 #[test]
 fn a_file_with_a_name_outside_the_target_is_not_written_through() {
-    let mut world = World::default();
-    let entries = vec![world.file("f", b"the snapshot's")];
-    let origin = world.origin(entries);
+    let (world, origin) = World::of(&[("f", b"the snapshot's")]);
     let place = Place::new();
     place.put("f", b"shared");
     std::fs::hard_link(place.target.join("f"), place.base.join("outside")).unwrap();
@@ -174,18 +162,15 @@ fn a_link_in_the_way_is_replaced_and_never_followed() {
 
 #[test]
 fn a_full_directory_in_the_way_of_a_file_goes_only_with_delete() {
-    let mut world = World::default();
-    let entries = vec![world.file("x", b"file"), world.file("y", b"file")];
-    let origin = world.origin(entries);
-    let place = Place::new();
+    let (world, origin) = World::of(&[("x", b"file"), ("y", b"file")]);
+    let mut place = Place::new();
     place.put("x/kept", b"1");
     std::fs::create_dir_all(place.target.join("y")).unwrap();
     let summary = world.restore(&origin, &place.options).unwrap();
     assert_eq!((summary.refused, summary.kind()), (1, Some(ErrorKind::Partial)), "{summary:?}");
     assert_eq!((place.read("x/kept"), place.read("y")), (b"1".to_vec(), b"file".to_vec()));
-    let mut options = place.options.clone();
-    options.delete = true;
-    assert_eq!(world.restore(&origin, &options).unwrap().kind(), None);
+    place.options.delete = true;
+    assert_eq!(world.restore(&origin, &place.options).unwrap().kind(), None);
     assert_eq!(place.read("x"), b"file");
 }
 
@@ -197,7 +182,7 @@ fn delete_removes_what_the_snapshot_does_not_have_and_nothing_outside() {
     let entries = vec![world.dir("srv", vec![data])];
     let mut origin = world.origin(entries);
     origin.sources = vec!["/srv/data".into()];
-    let place = Place::new();
+    let mut place = Place::new();
     place.put("srv/data/extra/deep", b"x");
     place.put("srv/data/old", b"x");
     place.put("srv/data/keep.log", b"x");
@@ -206,13 +191,12 @@ fn delete_removes_what_the_snapshot_does_not_have_and_nothing_outside() {
     std::fs::create_dir_all(place.base.join("outside/sub")).unwrap();
     std::fs::write(place.base.join("outside/sub/file"), b"x").unwrap();
     symlink(place.base.join("outside"), place.target.join("srv/data/link")).unwrap();
-    let mut options = place.options.clone();
-    options.delete = true;
-    options.selection.exclude = vec!["*.log".into()];
-    let plan = world.plan(&origin, &options).unwrap();
+    place.options.delete = true;
+    place.options.selection.exclude = vec!["*.log".into()];
+    let plan = world.plan(&origin, &place.options).unwrap();
     assert_eq!(plan.counts().delete, 3);
     assert!(place.has("srv/data/old"), "planning removed something");
-    let summary = world.restore(&origin, &options).unwrap();
+    let summary = world.restore(&origin, &place.options).unwrap();
     assert_eq!(summary.deleted, 3, "{summary:?}");
     let left = ["srv", "srv/beside", "srv/data", "srv/data/f", "srv/data/keep.log", "top"];
     assert_eq!(place.names(), left);
@@ -225,11 +209,10 @@ fn an_incomplete_directory_of_the_snapshot_deletes_nothing() {
     let mut dir = world.dir("d", vec![]);
     dir.fault = Some("permission denied".into());
     let origin = world.origin(vec![dir]);
-    let place = Place::new();
+    let mut place = Place::new();
     place.put("d/precious", b"x");
-    let mut options = place.options.clone();
-    options.delete = true;
-    let summary = world.restore(&origin, &options).unwrap();
+    place.options.delete = true;
+    let summary = world.restore(&origin, &place.options).unwrap();
     assert!(place.has("d/precious"));
     assert!(summary.incomplete[0].why.contains("incomplete in the snapshot"), "{summary:?}");
 }
@@ -242,16 +225,15 @@ fn an_interrupted_restore_goes_on_where_it_stopped() {
         let empty = entry("empty", EntryKind::File);
         let entries = vec![world.dir("d", files), empty];
         let origin = world.origin(entries);
-        let place = Place::new();
-        let mut options = place.options.clone();
-        (options.overwrite, options.workers, options.gap_bytes) = (overwrite, 1, 0);
+        let mut place = Place::new();
+        (place.options.overwrite, place.options.workers, place.options.gap_bytes) = (overwrite, 1, 0);
         world.interrupt_after = Some((3, Interrupt::default()));
-        let stopped = world.restore(&origin, &options).unwrap_err();
+        let stopped = world.restore(&origin, &place.options).unwrap_err();
         assert_eq!(stopped.kind(), ErrorKind::Interrupted);
         let first = world.fetched_bytes();
         assert!(first < 4_000_000);
         world.interrupt_after = None;
-        let summary = world.restore(&origin, &options).unwrap();
+        let summary = world.restore(&origin, &place.options).unwrap();
         assert!(summary.resumed && summary.kind().is_none(), "{summary:?}");
         assert!(summary.unchanged > 0, "nothing was found finished: {summary:?}");
         assert!(world.fetched_bytes() < 4_000_000 + 2 * 600_000, "{}", world.fetched_bytes());
@@ -264,28 +246,23 @@ fn an_interrupted_restore_goes_on_where_it_stopped() {
 
 #[test]
 fn a_file_left_half_written_by_a_crash_is_made_whole_even_where_nothing_may_be_overwritten() {
-    let mut world = World::default();
-    let entries = vec![world.file("a", &noise(200_000, 1)), world.file("b", b"theirs?")];
-    let origin = world.origin(entries);
-    let place = Place::new();
+    let (mut world, origin) = World::of(&[("a", &noise(200_000, 1)), ("b", b"theirs?")]);
+    let mut place = Place::new();
     place.put("b", b"mine");
-    let mut options = place.options.clone();
-    (options.overwrite, options.workers, options.gap_bytes) = (Overwrite::Never, 1, 0);
+    (place.options.overwrite, place.options.workers, place.options.gap_bytes) = (Overwrite::Never, 1, 0);
     world.interrupt_after = Some((1, Interrupt::default()));
-    world.restore(&origin, &options).unwrap_err();
+    world.restore(&origin, &place.options).unwrap_err();
     // As after kill -9: the file has its name and full length, but only half its contents.
     place.put("a", &vec![0; 200_000]);
     world.interrupt_after = None;
-    world.restore(&origin, &options).unwrap();
+    world.restore(&origin, &place.options).unwrap();
     assert_eq!(place.read("a"), noise(200_000, 1));
     assert_eq!(place.read("b"), b"mine");
 }
 
 #[test]
 fn verifying_reads_files_that_look_unchanged_and_leaves_right_ones_untouched() {
-    let mut world = World::default();
-    let entries = vec![world.file("evil", b"good"), world.file("fine", b"fine"), world.file("new", b"new")];
-    let origin = world.origin(entries);
+    let (world, origin) = World::of(&[("evil", b"good"), ("fine", b"fine"), ("new", b"new")]);
     let place = Place::new();
     for (name, data) in [("evil", b"EVIL"), ("fine", b"fine")] {
         place.put(name, data);
@@ -320,9 +297,7 @@ fn a_resumed_restore_that_may_not_overwrite_keeps_what_the_user_wrote_in_between
         (b"", 0o600, true, 0),
         (&torn, 0o600, true, 0),
     ] {
-        let mut world = World::default();
-        let entries = vec![world.file("a", &data), world.file("b", b"theirs")];
-        let origin = world.origin(entries);
+        let (mut world, origin) = World::of(&[("a", &data), ("b", b"theirs")]);
         let place = Place::new();
         let options = RestoreOptions { overwrite: Overwrite::Never, workers: 1, ..place.options.clone() };
         world.interrupt_after = Some((1, Interrupt::default()));
@@ -340,9 +315,7 @@ fn a_resumed_restore_that_may_not_overwrite_keeps_what_the_user_wrote_in_between
 #[test]
 fn a_file_that_was_finished_before_a_reboot_and_is_shorter_now_is_not_overwritten() {
     let data = noise(200_000, 1);
-    let mut world = World::default();
-    let entries = vec![world.file("a", &data), world.file("b", b"theirs")];
-    let origin = world.origin(entries);
+    let (mut world, origin) = World::of(&[("a", &data), ("b", b"theirs")]);
     let place = Place::new();
     let options = RestoreOptions { overwrite: Overwrite::Never, workers: 1, ..place.options.clone() };
     world.interrupt_after = Some((1, Interrupt::default()));

@@ -4,8 +4,10 @@ use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _}
 
 use super::world::{Meeting, Place, TIME, World, entry, link, noise};
 use crate::repo::tree::{Entry, EntryKind};
+use crate::restore::source::Origin;
 
-fn sample(world: &mut World) -> Vec<Entry> {
+fn sample() -> (World, Origin) {
+    let mut world = World::default();
     let small: Vec<Entry> = (0..300)
         .map(|n| world.file(&format!("f{n:03}"), format!("file number {n}").repeat(n + 1).as_bytes()))
         .collect();
@@ -16,18 +18,17 @@ fn sample(world: &mut World) -> Vec<Entry> {
     let many = world.dir("many", small);
     let fifo = entry("fifo", EntryKind::Fifo);
     let socket = entry("socket", EntryKind::Socket);
-    vec![world.dir("home", vec![big, empty, inner, many, fifo, socket])]
+    let entries = vec![world.dir("home", vec![big, empty, inner, many, fifo, socket])];
+    let origin = world.origin(entries);
+    (world, origin)
 }
 
 #[test]
 fn a_tree_comes_back_with_contents_modes_and_times() {
-    let mut world = World::default();
-    let entries = sample(&mut world);
-    let origin = world.origin(entries);
-    let place = Place::new();
-    let mut options = place.options.clone();
-    options.verify = true;
-    let summary = world.restore(&origin, &options).unwrap();
+    let (world, origin) = sample();
+    let mut place = Place::new();
+    place.options.verify = true;
+    let summary = world.restore(&origin, &place.options).unwrap();
     assert_eq!(summary.kind(), None, "{summary:?}");
     assert_eq!((summary.files, summary.dirs, summary.verified), (303, 3, Some(303)), "{summary:?}");
     assert_eq!(place.read("home/big"), noise(700_000, 1));
@@ -53,10 +54,8 @@ fn a_tree_comes_back_with_contents_modes_and_times() {
 
 #[test]
 fn every_block_is_fetched_once_and_few_reads_do() {
-    let mut world = World::default();
     let data = noise(1_500_000, 3);
-    let entries = vec![world.file("one", &data), world.file("same", &data)];
-    let origin = world.origin(entries);
+    let (world, origin) = World::of(&[("one", &data), ("same", &data)]);
     let place = Place::new();
     let plan = world.plan(&origin, &place.options).unwrap();
     assert!(!place.target.exists(), "planning made something");
@@ -72,10 +71,8 @@ fn every_block_is_fetched_once_and_few_reads_do() {
 #[test]
 fn of_a_distant_store_several_reads_are_under_way_whoever_writes() {
     for place in [Place::new(), Place::distant()] {
-        let mut world = World::default();
         let data = noise(3_000_000, 3);
-        let entries = vec![world.file("f", &data)];
-        let origin = world.origin(entries);
+        let (mut world, origin) = World::of(&[("f", &data)]);
         let mut options = place.options.clone();
         let at_once = if options.fetchers == 0 { 1 } else { 3 };
         world.meeting = Some(Meeting::of(at_once));
@@ -90,9 +87,7 @@ fn of_a_distant_store_several_reads_are_under_way_whoever_writes() {
 
 #[test]
 fn a_plan_as_json_tells_what_will_be_done() {
-    let mut world = World::default();
-    let entries = sample(&mut world);
-    let origin = world.origin(entries);
+    let (world, origin) = sample();
     let place = Place::new();
     let plan = world.plan(&origin, &place.options).unwrap();
     let json = serde_json::to_value(&plan).unwrap();
@@ -117,10 +112,9 @@ fn holes_stay_holes_wherever_the_chunks_are_cut() {
     let second = (2 << 20) + 3000;
     expected[second..second + 197_000].copy_from_slice(&data[3000..]);
     let origin = world.origin(vec![sparse, void]);
-    let place = Place::new();
-    let mut options = place.options.clone();
-    options.verify = true;
-    let summary = world.restore(&origin, &options).unwrap();
+    let mut place = Place::new();
+    place.options.verify = true;
+    let summary = world.restore(&origin, &place.options).unwrap();
     assert_eq!(summary.kind(), None, "{summary:?}");
     assert_eq!(place.read("sparse"), expected);
     assert!(place.target.join("sparse").metadata().unwrap().blocks() * 512 < 1 << 20);
@@ -130,21 +124,15 @@ fn holes_stay_holes_wherever_the_chunks_are_cut() {
 
 #[test]
 fn zeros_become_holes_only_where_that_is_asked_for() {
-    let mut world = World::default();
     let mut data = vec![0; 2 << 20];
     data[1 << 20] = 1;
-    let origin = {
-        let entries = vec![world.file("zeros", &data)];
-        world.origin(entries)
-    };
+    let (world, origin) = World::of(&[("zeros", &data)]);
     let place = Place::new();
-    let mut options = place.options.clone();
-    world.restore(&origin, &options).unwrap();
+    world.restore(&origin, &place.options).unwrap();
     assert!(place.target.join("zeros").metadata().unwrap().blocks() * 512 >= 2 << 20);
-    let sparse = Place::new();
-    options = sparse.options.clone();
-    options.sparse = true;
-    world.restore(&origin, &options).unwrap();
+    let mut sparse = Place::new();
+    sparse.options.sparse = true;
+    world.restore(&origin, &sparse.options).unwrap();
     assert_eq!(sparse.read("zeros"), data);
 }
 
@@ -172,9 +160,7 @@ fn hard_links_are_links_again() {
 
 #[test]
 fn a_path_of_the_snapshot_becomes_the_targets_contents() {
-    let mut world = World::default();
-    let entries = sample(&mut world);
-    let origin = world.origin(entries);
+    let (world, origin) = sample();
     let place = Place::new();
     let mut options = place.options.clone();
     options.selection.subpath = Some(b"/home/inner/".to_vec());
@@ -194,9 +180,7 @@ fn a_path_of_the_snapshot_becomes_the_targets_contents() {
 
 #[test]
 fn a_log_that_sqlite_would_apply_to_the_restored_file_has_to_go_first() {
-    let mut world = World::default();
-    let entries = vec![world.file("a.db", b"good"), world.file("b.db", b"b"), world.file("b.db-wal", b"w")];
-    let origin = world.origin(entries);
+    let (world, origin) = World::of(&[("a.db", b"good"), ("b.db", b"b"), ("b.db-wal", b"w")]);
     let place = Place::new();
     std::fs::create_dir(&place.target).unwrap();
     let log = |name: &str, mark: &[u8]| std::fs::write(place.target.join(name), [mark, &[1; 90]].concat());
@@ -246,14 +230,11 @@ fn a_target_that_exists_keeps_its_mode() {
 
 #[test]
 fn patterns_bring_only_what_they_mean_and_the_directories_above_it() {
-    let mut world = World::default();
-    let entries = sample(&mut world);
-    let origin = world.origin(entries);
-    let place = Place::new();
-    let mut options = place.options.clone();
-    options.selection.include = vec!["f00?".into(), "/home/inner".into()];
-    options.selection.exclude = vec!["f003".into(), "up".into()];
-    world.restore(&origin, &options).unwrap();
+    let (world, origin) = sample();
+    let mut place = Place::new();
+    place.options.selection.include = vec!["f00?".into(), "/home/inner".into()];
+    place.options.selection.exclude = vec!["f003".into(), "up".into()];
+    world.restore(&origin, &place.options).unwrap();
     let names = place.names();
     assert_eq!(names.len(), 4 + 9, "{names:?}");
     assert!(place.has("home/many/f009") && !place.has("home/many/f003") && !place.has("home/inner/up"));

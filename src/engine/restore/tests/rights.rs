@@ -11,7 +11,8 @@ use super::world::{Place, World, entry, noise};
 use crate::base::error_kind::ErrorKind;
 use crate::repo::tree::EntryKind;
 use crate::restore::options::OwnerMode;
-use crate::sys::meta::{flags, xattrs};
+use crate::sys::meta::owners::Owners;
+use crate::sys::meta::{acl, flags, xattrs};
 use crate::sys::process::is_root;
 
 fn mode(path: &Path) -> u32 {
@@ -20,13 +21,7 @@ fn mode(path: &Path) -> u32 {
 
 /// An ACL that gives user 4000 full access, as an access ACL (`system.posix_acl_access`) or a default one.
 fn open_acl() -> Vec<u8> {
-    let entries: [(u16, u16, u32); 5] =
-        [(1, 7, u32::MAX), (2, 7, 4000), (4, 7, u32::MAX), (0x10, 7, u32::MAX), (0x20, 7, u32::MAX)];
-    let mut acl = 2u32.to_le_bytes().to_vec();
-    for (tag, permissions, id) in entries {
-        acl.extend([&tag.to_le_bytes()[..], &permissions.to_le_bytes(), &id.to_le_bytes()].concat());
-    }
-    acl
+    acl::parse("user::rwx,user:4000:rwx,group::rwx,mask::rwx,other::rwx", &Owners::new()).unwrap()
 }
 
 #[test]
@@ -74,14 +69,13 @@ fn what_is_private_is_private_while_it_is_being_restored() {
         let mut home = world.dir("home", vec![disk]);
         home.mode = 0o700;
         let origin = world.origin(vec![home]);
-        let place = Place::new();
+        let mut place = Place::new();
         if is_there {
             place.put("home/disk", &old);
         }
-        let mut options = place.options.clone();
-        (options.workers, options.gap_bytes) = (1, 0);
+        (place.options.workers, place.options.gap_bytes) = (1, 0);
         if !is_there {
-            options.selection.subpath = Some(b"/home".to_vec());
+            place.options.selection.subpath = Some(b"/home".to_vec());
         }
         let directory = if is_there { place.target.join("home") } else { place.target.clone() };
         let (looked, reads) = (directory.clone(), Arc::new(AtomicUsize::new(0)));
@@ -93,7 +87,7 @@ fn what_is_private_is_private_while_it_is_being_restored() {
                 assert_eq!(mode(&looked.join("disk")) & 0o077, 0);
             }
         }));
-        let summary = world.restore(&origin, &options).unwrap();
+        let summary = world.restore(&origin, &place.options).unwrap();
         assert!(reads.load(Ordering::Relaxed) > 1);
         assert_eq!(summary.kind(), None, "{summary:?}");
         assert_eq!((mode(&directory), mode(&directory.join("disk"))), (0o700, 0o600));
@@ -123,10 +117,9 @@ fn powers_come_back_unless_the_snapshot_is_not_trusted_or_they_would_be_somebody
     // Created by another user, it would run as the wrong one.
     program.uid += 1;
     let origin = world.origin(vec![program]);
-    let place = Place::new();
-    let mut options = place.options.clone();
-    options.owners.mode = OwnerMode::None;
-    world.restore(&origin, &options).unwrap();
+    let mut place = Place::new();
+    place.options.owners.mode = OwnerMode::None;
+    world.restore(&origin, &place.options).unwrap();
     assert_eq!(mode(&place.target.join("su")), 0o755);
 }
 
@@ -211,15 +204,14 @@ fn an_owner_that_cannot_be_set_makes_the_restore_partial() {
     (file.uid, dir.gid) = (u32::MAX, u32::MAX);
     let entries = vec![file, dir, world.file("fine", b"x")];
     let origin = world.origin(entries);
-    let place = Place::new();
+    let mut place = Place::new();
     let summary = world.restore(&origin, &place.options).unwrap();
     let named: Vec<&str> = summary.incomplete.iter().map(|entry| entry.path.as_str()).collect();
     assert_eq!((named, summary.incomplete_count), (vec!["/d", "/f"], 2), "{summary:?}");
     assert!(summary.incomplete[0].why.contains("cannot set the owner"), "{summary:?}");
     assert_eq!(summary.kind(), Some(ErrorKind::Partial));
-    let mut options = place.options.clone();
-    options.owners.mode = OwnerMode::None;
-    assert_eq!(world.restore(&origin, &options).unwrap().kind(), None, "owners were not asked for");
+    place.options.owners.mode = OwnerMode::None;
+    assert_eq!(world.restore(&origin, &place.options).unwrap().kind(), None, "owners were not asked for");
 }
 
 #[test]

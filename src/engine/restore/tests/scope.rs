@@ -5,18 +5,22 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt, symlink};
 use super::world::{Place, TIME, World, link, noise};
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Interrupt;
-use crate::repo::tree::{Entry, LeftOut};
+use crate::repo::tree::LeftOut;
 use crate::restore::options::{Overwrite, RestoreOptions, Selection};
+use crate::restore::source::Origin;
 
 /// `/srv/www/{site/index,other}`, `/home -> var/home`, `/var/home/ann/notes `.
-fn sample(world: &mut World) -> Vec<Entry> {
+fn sample() -> (World, Origin) {
+    let mut world = World::default();
     let (index, other) = (world.file("index", b"v1"), world.file("other", b"other"));
     let site = world.dir("site", vec![index]);
     let www = world.dir("www", vec![site, other]);
     let notes = world.file("notes ", b"notes");
     let ann = world.dir("ann", vec![notes]);
     let home = world.dir("home", vec![ann]);
-    vec![world.dir("srv", vec![www]), link("home", b"var/home"), world.dir("var", vec![home])]
+    let entries = vec![world.dir("srv", vec![www]), link("home", b"var/home"), world.dir("var", vec![home])];
+    let origin = world.origin(entries);
+    (world, origin)
 }
 
 /// Permission bits and time of a directory below the target.
@@ -27,22 +31,19 @@ fn facts(place: &Place, path: &str) -> (u32, i64) {
 
 #[test]
 fn directories_above_what_is_asked_for_are_followed_and_left_alone() {
-    let mut world = World::default();
-    let entries = sample(&mut world);
-    let origin = world.origin(entries);
+    let (world, origin) = sample();
     for by_pattern in [false, true] {
-        let place = Place::new();
+        let mut place = Place::new();
         place.put("big/www/newer", b"newer");
         symlink("big", place.target.join("srv")).unwrap();
         std::fs::set_permissions(place.target.join("big"), PermissionsExt::from_mode(0o710)).unwrap();
         let before = facts(&place, "srv");
-        let mut options = place.options.clone();
         if by_pattern {
-            options.selection.include = vec!["/srv/www/site".into()];
+            place.options.selection.include = vec!["/srv/www/site".into()];
         } else {
-            options.selection.paths = vec![b"//srv/www//site/".to_vec()];
+            place.options.selection.paths = vec![b"//srv/www//site/".to_vec()];
         }
-        let summary = world.restore(&origin, &options).unwrap();
+        let summary = world.restore(&origin, &place.options).unwrap();
         assert_eq!(summary.kind(), None, "{summary:?}");
         assert!(place.target.join("srv").is_symlink());
         assert_eq!(facts(&place, "srv"), before);
@@ -54,9 +55,7 @@ fn directories_above_what_is_asked_for_are_followed_and_left_alone() {
 
 #[test]
 fn directories_above_a_source_are_nobodys_business_either() {
-    let mut world = World::default();
-    let entries = sample(&mut world);
-    let mut origin = world.origin(entries);
+    let (world, mut origin) = sample();
     origin.sources = vec!["/srv/www/site".into()];
     let place = Place::new();
     place.put("srv/beside", b"x");
@@ -69,16 +68,13 @@ fn directories_above_a_source_are_nobodys_business_either() {
 
 #[test]
 fn a_link_on_the_way_that_leads_out_costs_what_lies_behind_it_and_nothing_else() {
-    let mut world = World::default();
-    let entries = sample(&mut world);
-    let origin = world.origin(entries);
-    let place = Place::new();
+    let (world, origin) = sample();
+    let mut place = Place::new();
     std::fs::create_dir_all(place.base.join("outside/www")).unwrap();
     std::fs::create_dir_all(&place.target).unwrap();
     symlink("../outside", place.target.join("srv")).unwrap();
-    let mut options = place.options.clone();
-    options.selection.paths = vec![b"/srv/www/site".to_vec(), b"/var/home".to_vec()];
-    let summary = world.restore(&origin, &options).unwrap();
+    place.options.selection.paths = vec![b"/srv/www/site".to_vec(), b"/var/home".to_vec()];
+    let summary = world.restore(&origin, &place.options).unwrap();
     assert_eq!(summary.kind(), Some(ErrorKind::Partial), "{summary:?}");
     assert!(summary.refusals[0].why.contains("leads out of the target"), "{summary:?}");
     assert_eq!(place.read("var/home/ann/notes "), b"notes");
@@ -87,9 +83,7 @@ fn a_link_on_the_way_that_leads_out_costs_what_lies_behind_it_and_nothing_else()
 
 #[test]
 fn paths_through_a_link_of_the_snapshot_and_names_that_end_in_a_blank_are_found() {
-    let mut world = World::default();
-    let entries = sample(&mut world);
-    let origin = world.origin(entries);
+    let (world, origin) = sample();
     let place = Place::new();
     let mut options = place.options.clone();
     options.selection.paths = vec![b"/home/ann/notes ".to_vec()];
@@ -111,9 +105,7 @@ fn paths_through_a_link_of_the_snapshot_and_names_that_end_in_a_blank_are_found(
 
 #[test]
 fn nothing_found_is_an_error_and_never_an_empty_restore() {
-    let mut world = World::default();
-    let entries = sample(&mut world);
-    let origin = world.origin(entries);
+    let (world, origin) = sample();
     let place = Place::new();
     let mut options = place.options.clone();
     options.selection.paths = vec![b"/srv/wwv".to_vec()];
@@ -136,19 +128,16 @@ fn nothing_found_is_an_error_and_never_an_empty_restore() {
 
 #[test]
 fn deleting_stays_within_what_was_asked_for_and_spares_what_is_excluded() {
-    let mut world = World::default();
-    let entries = sample(&mut world);
-    let origin = world.origin(entries);
-    let place = Place::new();
+    let (world, origin) = sample();
+    let mut place = Place::new();
     for stray in ["stray", "srv/stray", "srv/www/site/stray", "srv/www/site/deep/down/a.log"] {
         place.put(stray, b"x");
     }
     place.put("srv/www/site/deep/down/a.txt", b"x");
-    let mut options = place.options.clone();
-    options.delete = true;
-    options.selection.paths = vec![b"/srv/www/site".to_vec()];
-    options.selection.exclude = vec!["*.log".into()];
-    let summary = world.restore(&origin, &options).unwrap();
+    place.options.delete = true;
+    place.options.selection.paths = vec![b"/srv/www/site".to_vec()];
+    place.options.selection.exclude = vec!["*.log".into()];
+    let summary = world.restore(&origin, &place.options).unwrap();
     assert_eq!((summary.kind(), summary.deleted), (None, 2), "{summary:?}");
     assert!(place.has("stray") && place.has("srv/stray") && !place.has("srv/www/site/stray"));
     assert!(place.has("srv/www/site/deep/down/a.log") && !place.has("srv/www/site/deep/down/a.txt"));
@@ -163,39 +152,33 @@ fn deleting_spares_what_the_backup_had_left_out() {
         .left_out
         .insert(data.chunks.ids[0], LeftOut { names: vec![b"disk.img".to_vec()], ..LeftOut::default() });
     let origin = world.origin(vec![cache, data]);
-    let place = Place::new();
+    let mut place = Place::new();
     for path in ["cache/new", "data/disk.img", "data/new"] {
         place.put(path, b"x");
     }
-    let mut options = place.options.clone();
-    options.delete = true;
-    world.restore(&origin, &options).unwrap();
+    place.options.delete = true;
+    world.restore(&origin, &place.options).unwrap();
     assert_eq!(place.names(), ["cache", "cache/new", "data", "data/disk.img"]);
 }
 
 #[test]
 fn an_interrupted_restore_of_one_path_says_nothing_about_the_files_at_another() {
-    let mut world = World::default();
-    let entries = vec![world.file("a", &noise(300_000, 1)), world.file("b", b"theirs")];
-    let origin = world.origin(entries);
-    let place = Place::new();
+    let (mut world, origin) = World::of(&[("a", &noise(300_000, 1)), ("b", b"theirs")]);
+    let mut place = Place::new();
     place.put("b", b"mine");
-    let mut options = place.options.clone();
-    (options.overwrite, options.workers, options.gap_bytes) = (Overwrite::Never, 1, 0);
-    options.selection.paths = vec![b"/a".to_vec()];
+    (place.options.overwrite, place.options.workers, place.options.gap_bytes) = (Overwrite::Never, 1, 0);
+    place.options.selection.paths = vec![b"/a".to_vec()];
     world.interrupt_after = Some((1, Interrupt::default()));
-    world.restore(&origin, &options).unwrap_err();
+    world.restore(&origin, &place.options).unwrap_err();
     world.interrupt_after = None;
-    options.selection.paths = vec![b"/b".to_vec()];
-    world.restore(&origin, &options).unwrap();
+    place.options.selection.paths = vec![b"/b".to_vec()];
+    world.restore(&origin, &place.options).unwrap();
     assert_eq!(place.read("b"), b"mine");
 }
 
 #[test]
 fn a_link_that_a_source_was_reached_by_is_made_and_takes_the_place_of_nothing() {
-    let mut world = World::default();
-    let entries = sample(&mut world);
-    let mut origin = world.origin(entries);
+    let (world, mut origin) = sample();
     origin.sources = vec!["/var/home/ann".into()];
     let place = Place::new();
     let options = RestoreOptions { delete: true, ..place.options.clone() };
@@ -221,15 +204,14 @@ fn what_the_backup_could_not_read_is_named_where_it_was_asked_for() {
     world.left_out.insert(data.chunks.ids[0], LeftOut { unread, ..LeftOut::default() });
     let entries = vec![data, world.file("other", b"x")];
     let origin = world.origin(entries);
-    let place = Place::new();
-    let mut options = place.options.clone();
-    options.selection.exclude = vec!["*.tmp".into()];
-    let summary = world.restore(&origin, &options).unwrap();
+    let mut place = Place::new();
+    place.options.selection.exclude = vec!["*.tmp".into()];
+    let summary = world.restore(&origin, &place.options).unwrap();
     let named: Vec<&str> = summary.incomplete.iter().map(|entry| entry.path.as_str()).collect();
     assert_eq!((named, summary.incomplete_count), (vec!["/data/closed", "/data/log"], 2));
     assert_eq!(summary.kind(), Some(ErrorKind::Partial));
-    options.selection.subpath = Some(b"/data".to_vec());
-    assert_eq!(world.plan(&origin, &options).unwrap().incomplete().named[0].path, "/closed");
-    options.selection = Selection { paths: vec![b"/other".to_vec()], ..Selection::default() };
-    assert_eq!(world.restore(&origin, &options).unwrap().kind(), None, "it lies elsewhere");
+    place.options.selection.subpath = Some(b"/data".to_vec());
+    assert_eq!(world.plan(&origin, &place.options).unwrap().incomplete().named[0].path, "/closed");
+    place.options.selection = Selection { paths: vec![b"/other".to_vec()], ..Selection::default() };
+    assert_eq!(world.restore(&origin, &place.options).unwrap().kind(), None, "it lies elsewhere");
 }

@@ -92,6 +92,14 @@ impl Meeting {
 }
 
 impl World {
+    /// A snapshot of `files`, by name and contents, in a repository of its own.
+    pub fn of(files: &[(&str, &[u8])]) -> (Self, Origin) {
+        let mut world = Self::default();
+        let entries = files.iter().map(|(name, data)| world.file(name, data)).collect();
+        let origin = world.origin(entries);
+        (world, origin)
+    }
+
     fn key() -> Secret32 {
         Secret32::new([9; 32])
     }

@@ -7,7 +7,8 @@ use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _,
 use super::attributes::Attributes;
 use super::*;
 use crate::base::time::Timestamp;
-use crate::sys::meta::{flags, xattrs};
+use crate::sys::meta::owners::Owners;
+use crate::sys::meta::{acl, flags, xattrs};
 use crate::sys::process::is_root;
 
 /// Whether the file system or the kernel cannot do this at all.
@@ -181,17 +182,9 @@ fn every_kind_of_file_is_made_once_and_only_once() {
     }
 }
 
-/// An ACL that lets user 1 read: version 2, then tag, permissions and id of each entry.
+/// An ACL that lets user 1 read.
 fn acl() -> Vec<u8> {
-    let mut acl = 2u32.to_le_bytes().to_vec();
-    for (tag, permissions, id) in
-        [(1u16, 6u16, u32::MAX), (2, 4, 1), (4, 4, u32::MAX), (16, 4, u32::MAX), (32, 0, u32::MAX)]
-    {
-        acl.extend(tag.to_le_bytes());
-        acl.extend(permissions.to_le_bytes());
-        acl.extend(id.to_le_bytes());
-    }
-    acl
+    acl::parse("user::rw-,user:1:r--,group::r--,mask::r--,other::---", &Owners::new()).unwrap()
 }
 
 #[test]
