@@ -426,12 +426,7 @@ impl<'c> Assembler<'_, '_, 'c> {
 
     fn worker_error(&self) -> BackupError {
         // If a worker failed, its reason is already in the queue.
-        while let Ok(done) = self.context.done.try_recv() {
-            if let Done::Failed(error) = done {
-                return error;
-            }
-        }
-        BackupError::Worker
+        self.context.done.try_iter().find_map(Done::failure).unwrap_or(BackupError::Worker)
     }
 
     fn take(&mut self, done: Done) -> Result<(), BackupError> {

@@ -13,7 +13,6 @@ use crossbeam_channel::bounded;
 use crate::backup::read::FileRead;
 use crate::base::limits;
 use crate::base::time::Clock as _;
-use crate::repo::tree::ChunkList;
 use crate::sys::block::{Aligned, Device, is_block_device};
 use crate::sys::clock::SystemClock;
 use crate::sys::error::{SysError, SysResult, show_path};
@@ -67,25 +66,16 @@ pub fn read_disk(job: &DiskJob, take: &mut dyn FnMut(&[u8]) -> bool) -> SysResul
     }
     let written = (device.changes() != before).then(|| "it was written to while it was read".to_owned());
     let hole_bytes: u64 = holes.found.iter().map(|(_, len)| len).sum();
+    // The time of reading, so that no two versions look alike. Size 0 keeps the catalogue from trusting it.
+    let stat = Stat { mtime: began, atime: began, nlink: 1, size: 0, ..device.stat };
     Ok(FileRead {
-        // The time of reading, so that no two versions look alike. Size 0 keeps the catalogue from trusting
-        // it.
-        stat: Stat { mtime: began, atime: began, nlink: 1, size: 0, ..device.stat },
-        is_touched: false,
-        is_mapped: false,
-        xattrs: Vec::new(),
-        flags: 0,
         holes: holes.found,
-        size,
         read_bytes: size - hole_bytes,
-        chunks: ChunkList::default(),
-        all_ids: None,
         sector_bytes: Some(device.disk.sector_bytes),
         fault: use_by_others
             .or(written)
             .map(|what| format!("{what}, so the copy may be inconsistent; {ADVICE}")),
-        has_changed: false,
-        has_unverified_growth: false,
+        ..FileRead::whole(stat, size)
     })
 }
 

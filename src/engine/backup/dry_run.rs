@@ -74,11 +74,10 @@ pub fn dry_run(
     }
     let state = notes.summary();
     Ok(DryRunReport {
-        schema: "lifeboat.backup-plan/1",
         statistics: state.statistics,
         warning_count: state.warning_count,
         warnings: state.warnings,
-        unmatched_patterns: Vec::new(),
+        ..DryRunReport::default()
     })
 }
 

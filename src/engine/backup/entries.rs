@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use crate::backup::read::FileRead;
 use crate::repo::tree::Entry;
-use crate::sources::list::unreadable_attribute;
+use crate::sources::list::xattrs_and_fault;
 use crate::sources::scanned::Scanned;
 use crate::sys::dir::{DirHandle, Listed};
 use crate::sys::error::SysResult;
@@ -102,14 +102,7 @@ impl EntryMaker {
             _ => {}
         }
         entry.hardlink = self.group(&listed.stat);
-        match xattrs::read_child(dir, &listed.name) {
-            Ok(found) => {
-                let unreadable = found.unreadable.first();
-                entry.fault = unreadable.map(|(name, error)| unreadable_attribute(name, error));
-                entry.xattrs = found.pairs;
-            }
-            Err(error) => entry.fault = Some(format!("its attributes cannot be read: {error}")),
-        }
+        (entry.xattrs, entry.fault) = xattrs_and_fault(xattrs::read_child(dir, &listed.name));
         Ok(entry)
     }
 }

@@ -77,11 +77,7 @@ pub fn with_feeder<T>(
         }
         let Feeder { jobs, done, .. } = feeder;
         drop(jobs);
-        let late = done.iter().find_map(|done| match done {
-            Done::Failed(error) => Some(error),
-            _ => None,
-        });
-        match (result, late) {
+        match (result, done.iter().find_map(Done::failure)) {
             (Ok(_) | Err(BackupError::Worker), Some(error)) => Err(error),
             (result, _) => result,
         }
@@ -266,20 +262,5 @@ fn live_read(stat: &Stat, size: u64) -> FileRead {
 }
 
 fn file_read(now: Timestamp, size: u64) -> FileRead {
-    FileRead {
-        stat: stat(now, size),
-        is_touched: false,
-        is_mapped: false,
-        xattrs: Vec::new(),
-        flags: 0,
-        holes: Vec::new(),
-        size,
-        read_bytes: size,
-        chunks: ChunkList::default(),
-        all_ids: None,
-        sector_bytes: None,
-        fault: None,
-        has_changed: false,
-        has_unverified_growth: false,
-    }
+    FileRead::whole(stat(now, size), size)
 }

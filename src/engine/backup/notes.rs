@@ -1,10 +1,12 @@
 //! Counts and warnings of a running backup.
 
 use std::io;
+use std::sync::atomic::Ordering;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::backup::entries::OwnerNames;
 use crate::backup::report::WARNINGS_KEPT;
+use crate::backup::storer::StoreCounts;
 use crate::base::monitor::{Event, Monitor};
 use crate::repo::snapshot::Statistics;
 use crate::repo::tree::live_servers::{Family, LiveServer};
@@ -191,12 +193,12 @@ impl<'a> Notes<'a> {
         state.statistics.read_bytes += bytes;
     }
 
-    pub fn store(&self, counts: Statistics) {
+    pub fn store(&self, counts: &StoreCounts) {
         let mut state = self.state();
-        state.statistics.new_bytes = counts.new_bytes;
-        state.statistics.stored_bytes = counts.stored_bytes;
-        state.statistics.packs = counts.packs;
-        state.statistics.new_chunks = counts.new_chunks;
+        state.statistics.new_bytes = counts.new_bytes.load(Ordering::Relaxed);
+        state.statistics.stored_bytes = counts.stored_bytes.load(Ordering::Relaxed);
+        state.statistics.packs = counts.packs.load(Ordering::Relaxed);
+        state.statistics.new_chunks = counts.new_chunks.load(Ordering::Relaxed);
     }
 
     /// Keeps the owner names that were written into lines.

@@ -18,12 +18,12 @@ use crate::base::limits;
 use crate::base::time::Clock as _;
 use crate::repo::tree::ChunkList;
 use crate::sources::folder::Folder;
-use crate::sources::list::read_xattrs;
+use crate::sources::list::xattrs_and_fault;
 use crate::sys::clock::SystemClock;
 use crate::sys::error::SysResult;
 use crate::sys::file::read_onto;
 use crate::sys::meta::writers::may_be_written;
-use crate::sys::meta::{flags, sparse};
+use crate::sys::meta::{flags, sparse, xattrs};
 use crate::sys::patience::patiently;
 use crate::sys::stat::Stat;
 
@@ -66,6 +66,26 @@ pub struct FileRead {
 }
 
 impl FileRead {
+    /// A read of all `size` bytes, without attributes, holes or doubts.
+    pub fn whole(stat: Stat, size: u64) -> Self {
+        Self {
+            stat,
+            is_touched: false,
+            is_mapped: false,
+            xattrs: Vec::new(),
+            flags: 0,
+            holes: Vec::new(),
+            size,
+            read_bytes: size,
+            chunks: ChunkList::default(),
+            all_ids: None,
+            sector_bytes: None,
+            fault: None,
+            has_changed: false,
+            has_unverified_growth: false,
+        }
+    }
+
     /// True if the metadata will reveal a change: the reported length is right and the file is not mapped.
     pub fn reveals_changes(&self) -> bool {
         self.size == self.stat.size && !self.is_mapped
@@ -163,7 +183,7 @@ pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Si
     } else if !is_whole {
         fault = Some(format!("it ended after {read_bytes} of its {} bytes", stat.size));
     }
-    let (pairs, unreadable) = read_xattrs(&file);
+    let (pairs, unreadable) = xattrs_and_fault(xattrs::read(&file));
     let hole_bytes: u64 = holes.iter().map(|(_, len)| *len).sum();
     // A file that shrank is as long as the part that was read; its holes may be gone.
     let (size, holes) =

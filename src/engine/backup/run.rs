@@ -24,7 +24,7 @@ use crate::backup::predecessor::{self, Predecessor};
 use crate::backup::prepare::Resolved;
 use crate::backup::report::{BackupReport, DryRunEntry, DryRunReport};
 use crate::backup::storer::{Next, Storer};
-use crate::backup::worker::{piece_queue, read_large, work};
+use crate::backup::worker::{Done, piece_queue, read_large, work};
 use crate::backup::{Context, assemble, dry_run, stream, total, unpublished};
 use crate::base::ids::PackName;
 use crate::base::monitor::{Event, Local};
@@ -36,7 +36,7 @@ use crate::repo::snapshot::chain::Chain;
 use crate::repo::snapshot::made::Dating;
 use crate::repo::snapshot::session::{Session, SessionError};
 use crate::repo::snapshot::twins::Tally;
-use crate::repo::snapshot::{RootChunks, Snapshot, Statistics, clock};
+use crate::repo::snapshot::{RootChunks, Snapshot, clock};
 use crate::repo::tree::sqlite::record_torn;
 use crate::repo::tree::{ChunkList, Entry};
 use crate::sources::catalogue::{self, CatalogueWriter, Description};
@@ -218,14 +218,7 @@ impl Run<'_> {
         }
         let outcome = result?;
         finished?;
-        let counts = &storer.counts;
-        self.notes.store(Statistics {
-            new_bytes: counts.new_bytes.load(Ordering::Relaxed),
-            stored_bytes: counts.stored_bytes.load(Ordering::Relaxed),
-            packs: counts.packs.load(Ordering::Relaxed),
-            new_chunks: counts.new_chunks.load(Ordering::Relaxed),
-            ..Statistics::default()
-        });
+        self.notes.store(&storer.counts);
         Ok(outcome)
     }
 
@@ -351,11 +344,7 @@ impl Run<'_> {
             let assemble::Context { jobs, large, done, .. } = context;
             drop((jobs, large));
             // Workers flush their blocks before they end, so their errors arrive last.
-            let late = done.iter().find_map(|done| match done {
-                crate::backup::worker::Done::Failed(error) => Some(error),
-                _ => None,
-            });
-            match (result, late) {
+            match (result, done.iter().find_map(Done::failure)) {
                 (Ok(_), Some(error)) => Err(error),
                 (result, _) => result,
             }

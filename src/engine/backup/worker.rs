@@ -65,6 +65,12 @@ pub enum Done {
     Failed(BackupError),
 }
 
+impl Done {
+    pub fn failure(self) -> Option<BackupError> {
+        if let Done::Failed(error) = self { Some(error) } else { None }
+    }
+}
+
 /// A queue for pieces. It is short, because they are large.
 pub fn piece_queue<'c>(threads: usize) -> (Sender<Job<'c>>, Receiver<Job<'c>>) {
     bounded(threads.div_ceil(2))

@@ -193,19 +193,9 @@ fn portions(missing: &[(&SegmentName, &u64)]) -> impl Iterator<Item = Vec<Segmen
 
 impl Batch {
     fn push(&mut self, origin: Origin, rows: SegmentRows) {
-        let all = &mut self.rows;
-        let (pack_base, block_base) = (all.packs.len() as u32, all.blocks.len() as u32);
-        self.sources.resize(all.packs.len() + rows.packs.len(), self.origins.len() as u32);
+        self.sources.resize(self.rows.packs.len() + rows.packs.len(), self.origins.len() as u32);
         self.origins.push(origin);
-        all.packs.extend(rows.packs);
-        all.blocks.extend(rows.blocks.into_iter().map(|mut block| {
-            block.pack += pack_base;
-            block
-        }));
-        all.chunks.extend(rows.chunks.into_iter().map(|mut chunk| {
-            chunk.block += block_base;
-            chunk
-        }));
+        self.rows.append(rows);
     }
 }
 

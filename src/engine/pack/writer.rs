@@ -3,7 +3,6 @@
 use bytes::Bytes;
 
 use crate::base::budget::Budget;
-use crate::base::hex;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
 use crate::base::recycle;
@@ -13,6 +12,7 @@ use crate::crypto::sealed;
 use crate::crypto::x25519::Recipient;
 use crate::pack::directory::{Block, Directory, TRAILER_BYTES, Trailer};
 use crate::pack::padding::{pad_after, padding_bytes};
+use crate::pack::reader::is_meta_name;
 
 /// A pack that is nearly full ends early if its padding would be at most this fraction of it.
 const PADDING_PARTS: u64 = 256;
@@ -125,12 +125,9 @@ pub fn room_for(target_bytes: usize) -> usize {
 /// A random name. Its first digit distinguishes packs of trees from packs of contents (`META_PACK_DIGIT`).
 pub fn new_name(kind: ChunkKind) -> PackName {
     loop {
-        let name: [u8; 16] = random_bytes();
-        let is_meta = hex::encode(&name[..1]).starts_with(limits::META_PACK_DIGIT);
-        match kind {
-            ChunkKind::Meta if is_meta => return PackName(name),
-            ChunkKind::Data if !is_meta => return PackName(name),
-            _ => {}
+        let name = PackName(random_bytes());
+        if is_meta_name(&name) == (kind == ChunkKind::Meta) {
+            return name;
         }
     }
 }

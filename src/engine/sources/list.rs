@@ -27,9 +27,9 @@ use crate::sys::stat::{FileKind, Stat};
 /// Names and values of extended attributes.
 type Xattrs = Vec<(Vec<u8>, Vec<u8>)>;
 
-/// The readable extended attributes of `file`, and a fault if there are others.
-pub fn read_xattrs(file: &impl std::os::fd::AsFd) -> (Xattrs, Option<String>) {
-    match xattrs::read(file) {
+/// The extended attributes that could be read, and a fault if there are others.
+pub fn xattrs_and_fault(read: io::Result<xattrs::Xattrs>) -> (Xattrs, Option<String>) {
+    match read {
         Ok(found) => {
             let fault = found.unreadable.first().map(|(name, error)| unreadable_attribute(name, error));
             (found.pairs, fault)
@@ -42,7 +42,7 @@ impl Scanned {
     fn open(walk: &Walk<'_>, dir: DirHandle) -> SysResult<Self> {
         let seen = SystemClock.now();
         let stat = dir.stat()?;
-        let (xattrs, own_fault) = read_xattrs(&dir);
+        let (xattrs, own_fault) = xattrs_and_fault(xattrs::read(&dir));
         Ok(Self {
             stat,
             seen,
@@ -88,7 +88,7 @@ impl Walk<'_> {
                 self.list_inside(dir, &path, &filter, named)
             }
             DirKind::Root(node) if node.is_source => {
-                let dir = patiently(|| self.open_path(&path, DirHandle::open_root))?;
+                let dir = patiently(|| DirHandle::open_root(&self.redirect(&path)))?;
                 let filter = Arc::new(self.filter().root(&path, &dir.stat()?));
                 self.list_inside(dir, &path, &filter, node.children)
             }
@@ -228,7 +228,7 @@ impl Walk<'_> {
     }
 
     fn list_between(&self, path: &[u8], named: Named) -> SysResult<Scanned> {
-        let dir = patiently(|| self.open_path(path, DirHandle::open_way))?;
+        let dir = patiently(|| DirHandle::open_way(&self.redirect(path)))?;
         let mut scanned = Scanned::open(self, dir.clone())?;
         scanned.is_between = true;
         // The directory is not itself a source, so its unreadable attributes are not a fault.
@@ -256,7 +256,7 @@ fn consumed(mut entries: Vec<Listed>) -> impl Iterator<Item = Listed> {
 }
 
 /// The fault message for an unreadable extended attribute.
-pub fn unreadable_attribute(name: &[u8], error: &io::Error) -> String {
+fn unreadable_attribute(name: &[u8], error: &io::Error) -> String {
     format!("its attribute {} cannot be read: {error}", String::from_utf8_lossy(name))
 }
 

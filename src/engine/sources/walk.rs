@@ -15,7 +15,6 @@ use crate::sources::folder::OpenFolders;
 use crate::sources::root::RootNode;
 use crate::sources::scanned::{DirKind, Next, Scanned, Ticket};
 use crate::sys::block::is_block_device;
-use crate::sys::dir::DirHandle;
 use crate::sys::error::SysResult;
 use crate::sys::stat::FileKind;
 
@@ -65,15 +64,6 @@ impl<'a> Walk<'a> {
         Self { redirects, ..self }
     }
 
-    /// Calls `open` on `path`, after applying the innermost redirect.
-    pub(super) fn open_path(
-        &self,
-        path: &[u8],
-        open: fn(&Path) -> SysResult<DirHandle>,
-    ) -> SysResult<DirHandle> {
-        open(&self.redirect(path))
-    }
-
     /// The device to read for the source at `path`, if that is a block device or a link to one.
     pub fn disk(&self, path: &[u8], kind: FileKind) -> Option<PathBuf> {
         let source = Path::new(std::ffi::OsStr::from_bytes(path));
@@ -81,7 +71,8 @@ impl<'a> Walk<'a> {
         is_disk.then(|| self.redirect(path))
     }
 
-    fn redirect(&self, path: &[u8]) -> PathBuf {
+    /// `path` after applying the innermost redirect.
+    pub(super) fn redirect(&self, path: &[u8]) -> PathBuf {
         let path = Path::new(std::ffi::OsStr::from_bytes(path));
         let matching =
             self.redirects.iter().filter_map(|(from, to)| Some((to, path.strip_prefix(from).ok()?)));
