@@ -135,6 +135,13 @@ pub struct Candidate {
     pub numbered: Option<Numbered>,
 }
 
+impl Candidate {
+    /// A complete and decided snapshot, without tags or a number.
+    fn whole(id: SnapshotId, time: Timestamp, bytes: u64) -> Self {
+        Self { id, time, tags: Vec::new(), bytes, is_undecided: false, is_whole: true, numbered: None }
+    }
+}
+
 /// The decision about a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verdict {
@@ -371,15 +378,8 @@ pub fn simulate(
     let mut backups = backups.zip(0u128..).peekable();
     for now in forgets {
         while let Some((seconds, number)) = backups.next_if(|(seconds, _)| *seconds <= now) {
-            there.push(Candidate {
-                id: SnapshotId(number.to_le_bytes()),
-                time: Timestamp { seconds, nanos: 0 },
-                tags: Vec::new(),
-                bytes,
-                is_undecided: false,
-                is_whole: true,
-                numbered: None,
-            });
+            let id = SnapshotId(number.to_le_bytes());
+            there.push(Candidate::whole(id, Timestamp { seconds, nanos: 0 }, bytes));
         }
         let mut verdicts = judge(policy, &there, protected, Timestamp { seconds: now, nanos: 0 }).into_iter();
         there.retain(|_| verdicts.next().is_some_and(|verdict| !verdict.is_forgotten));
@@ -401,14 +401,10 @@ mod tests {
     const DAY: i64 = 86_400;
 
     fn every(gap: i64, count: u8) -> Vec<Candidate> {
+        let time = |at: u8| Timestamp { seconds: BEGIN + i64::from(at) * gap, nanos: 0 };
         let of = |at: u8| Candidate {
-            id: SnapshotId([at; 16]),
-            time: Timestamp { seconds: BEGIN + i64::from(at) * gap, nanos: 0 },
             tags: if at == 0 { vec!["first".into()] } else { vec![] },
-            bytes: 100,
-            is_undecided: false,
-            is_whole: true,
-            numbered: None,
+            ..Candidate::whole(SnapshotId([at; 16]), time(at), 100)
         };
         (0..count).map(of).collect()
     }

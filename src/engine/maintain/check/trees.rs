@@ -213,9 +213,7 @@ impl Walk<'_, '_> {
 
     /// Records that `finding` affects the current snapshot, and adds it to the directory's `causes`.
     fn note_affected(&mut self, finding: FindingId, causes: &mut Vec<FindingId>) {
-        let snapshot = std::mem::take(&mut self.snapshot);
-        self.findings.costs_snapshot(finding, &snapshot);
-        self.snapshot = snapshot;
+        self.findings.costs_snapshot(finding, &self.snapshot);
         push_cause(causes, finding);
     }
 

@@ -418,6 +418,5 @@ fn explain(error: Unmarked, id: &SnapshotId, path: &[u8]) -> CollectError {
 }
 
 pub(super) fn need(needed: &mut HashMap<PackName, u64>, place: &Location) {
-    let share = u64::from(place.frame_len) * u64::from(place.len) / u64::from(place.raw_len).max(1);
-    *needed.entry(place.pack).or_default() += share;
+    *needed.entry(place.pack).or_default() += place.stored_share();
 }

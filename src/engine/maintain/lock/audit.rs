@@ -9,6 +9,7 @@ use serde::Serialize;
 use crate::base::ids::PackName;
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
+use crate::maintain::lock::extend::is_enough;
 use crate::maintain::lock::ledger::Ledger;
 use crate::maintain::lock::references::{References, SnapshotRoot};
 use crate::maintain::lock::versions::HiddenObjects;
@@ -67,7 +68,7 @@ pub struct ObjectCover {
     pub is_overwritten: bool,
 }
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub struct PlaceAudit {
     /// The replica's name; `None` if there is only one store.
     pub name: Option<String>,
@@ -157,19 +158,14 @@ pub fn audit(
         versioning: guard.versioning,
         object_lock: guard.object_lock,
         objects: asked.held.len() as u64,
-        losing: 0,
-        uncovered: 0,
-        due: 0,
         records: RecordCover { objects: asked.records.len() as u64, ..RecordCover::default() },
         lock_for_seconds: place.policy().map(|policy| policy.duration.as_secs()),
         renew_below_seconds: place.policy().map(|policy| policy.renew_below.as_secs()),
-        named: Vec::new(),
-        snapshots: Vec::new(),
+        ..PlaceAudit::default()
     };
-    report.due = match place.policy() {
-        Some(policy) => asked.held.values().filter(|held| held.is_due(&policy, now)).count() as u64,
-        None => 0,
-    };
+    if let Some(policy) = place.policy() {
+        report.due = asked.held.values().filter(|held| held.is_due(&policy, now)).count() as u64;
+    }
     let by_key: BTreeMap<&String, &Held> = asked.held.iter().collect();
     for (key, held) in by_key {
         let until = held.until(now);
@@ -263,9 +259,7 @@ impl Held {
     /// True if the object's lock is due for renewal.
     fn is_due(self, policy: &LockPolicy, now: Timestamp) -> bool {
         match self {
-            Held::Locked(retention) => {
-                retention.until <= now.plus(policy.renew_below) || retention.mode < policy.mode
-            }
+            Held::Locked(retention) => !is_enough(retention, policy, now),
             Held::Free => true,
             Held::Missing | Held::Overwritten => false,
         }

@@ -58,7 +58,7 @@ pub struct Extended {
 }
 
 /// True if a retention is still long enough at `now`.
-fn is_enough(retention: Retention, policy: &LockPolicy, now: Timestamp) -> bool {
+pub(super) fn is_enough(retention: Retention, policy: &LockPolicy, now: Timestamp) -> bool {
     let needed = now.plus(policy.renew_below);
     retention.until > needed && retention.mode >= policy.mode
 }

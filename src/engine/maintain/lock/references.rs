@@ -145,14 +145,7 @@ impl References {
             faults.push(tree.fault.as_deref().or(fault));
             least.push(lowest);
         }
-        let of_root = |needing: &SnapshotRoot| (least[needing.root as usize], faults[needing.root as usize]);
-        self.snapshots
-            .iter()
-            .map(|needing| {
-                let (least, fault) = of_root(needing);
-                (needing, least, fault)
-            })
-            .collect()
+        self.snapshots.iter().map(|one| (one, least[one.root as usize], faults[one.root as usize])).collect()
     }
 }
 
@@ -174,9 +167,7 @@ impl Walk<'_> {
                     finished = self.enter(&entry.chunks, &mut levels)?;
                 }
                 Some(entry) if entry.kind == EntryKind::File => {
-                    let Some(mut level) = levels.pop() else { continue };
-                    self.needs(&entry.chunks, ChunkKind::Data, &mut level)?;
-                    levels.push(level);
+                    self.needs(&entry.chunks, ChunkKind::Data, level)?;
                 }
                 Some(_) => {}
             }

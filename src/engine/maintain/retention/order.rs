@@ -80,13 +80,8 @@ mod tests {
     fn made(times: &[(i64, i64)]) -> Vec<Candidate> {
         let at = |seconds| Timestamp { seconds: 1_767_225_600 + seconds, nanos: 0 };
         let of = |(number, (time, finished)): (usize, &(i64, i64))| Candidate {
-            id: SnapshotId([number as u8; 16]),
-            time: at(*time),
-            tags: vec![],
-            bytes: 100,
-            is_undecided: false,
-            is_whole: true,
             numbered: Some(Numbered { since: 0, number: number as u64, finished: at(*finished) }),
+            ..Candidate::whole(SnapshotId([number as u8; 16]), at(*time), 100)
         };
         let mut made: Vec<Candidate> = times.iter().enumerate().map(of).collect();
         made.sort_by_key(|one| one.time);

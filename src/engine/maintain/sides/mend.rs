@@ -26,7 +26,7 @@ use crate::store::kind::ObjectKind;
 use crate::store::side::layout::Layout;
 use crate::store::side::share::Share;
 use crate::store::side::{self, file};
-use crate::sys::parallel;
+use crate::sys::parallel::{self, lock};
 
 const MEMORY_MAX_BYTES: u64 = 512 << 20;
 
@@ -98,9 +98,8 @@ pub fn mend(indexed: &IndexedRepository, request: &MendRequest<'_>) -> Result<Me
     parallel::try_map(threads, &work, |(reach, key, sizes)| {
         let _held = memory.take(bytes_of(sizes).saturating_mul(2));
         // The other replicas may still take it.
-        let is_refused = sizes.side.is_none()
-            && !has_copies(examiner.client())
-            && with(&report, |report| report.refusal.is_some());
+        let is_refused =
+            sizes.side.is_none() && !has_copies(examiner.client()) && lock(&report).refusal.is_some();
         let is_late = request.until.is_some_and(|until| Instant::now() >= until);
         if !request.interrupt.is_set() && (*reach == Reach::Damaged || !is_late && !is_refused) {
             monitor.event(Event::Current(key.as_str()));
@@ -110,10 +109,6 @@ pub fn mend(indexed: &IndexedRepository, request: &MendRequest<'_>) -> Result<Me
         Ok::<_, StoreError>(())
     })?;
     Ok(report.into_inner().unwrap_or_else(PoisonError::into_inner))
-}
-
-fn with<T>(report: &Mutex<MendReport>, act: impl FnOnce(&mut MendReport) -> T) -> T {
-    act(&mut report.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
 /// The objects to read, each with the reason, in the order of the reasons.
@@ -141,8 +136,8 @@ fn choose(
 /// Fails only if the store cannot be read.
 fn mend_one(examiner: &Examiner<'_>, key: &Key, report: &Mutex<MendReport>) -> Result<(), StoreError> {
     let note = |key: Key, written: Result<(), StoreError>| match written {
-        Ok(()) => with(report, |report| report.mended.extend([key])),
-        Err(error) => with(report, |report| report.failed.extend([(key, error)])),
+        Ok(()) => lock(report).mended.extend([key]),
+        Err(error) => lock(report).failed.extend([(key, error)]),
     };
     let mut condition = examiner.examine(key)?;
     if let Condition::Mendable(object) = condition {
@@ -157,10 +152,10 @@ fn mend_one(examiner: &Examiner<'_>, key: &Key, report: &Mutex<MendReport>) -> R
             side::key_of(key).into_iter().for_each(|side| note(side, write_side(examiner, key, &object)));
         }
         Condition::Unprotected(object) => match write_side(examiner, key, &object) {
-            Ok(()) => with(report, |report| report.sides_added += 1),
-            Err(error) => with(report, |report| report.refusal = Some(error)),
+            Ok(()) => lock(report).sides_added += 1,
+            Err(error) => lock(report).refusal = Some(error),
         },
-        Condition::Lost => with(report, |report| report.lost.extend([key.clone()])),
+        Condition::Lost => lock(report).lost.extend([key.clone()]),
         Condition::Sound
         | Condition::Mendable(_)
         | Condition::Disputed
