@@ -11,6 +11,7 @@ use crate::maintain::check::fixture::{Fixture, SILENT, Spec, noise};
 use crate::maintain::check::report::{CheckReport, Finding, NO_LOSS, Severity};
 use crate::maintain::check::{CheckOptions, Context, ReadData, check};
 use crate::repo::objects::spare;
+use crate::repo::read::IndexedRepository;
 use crate::repo::read::damage::{self, Kept, KnownDamage};
 use crate::repo::snapshot::session::Session;
 use crate::repo::tree::EntryKind;
@@ -49,16 +50,26 @@ fn age_file() -> Vec<u8> {
     crate::crypto::sealed::seal(&identity.to_recipient(), b"a slot").unwrap()
 }
 
+fn context<'a>(
+    repository: &'a IndexedRepository,
+    monitor: &'a dyn Monitor,
+    interrupt: &'a Interrupt,
+) -> Context<'a> {
+    Context { repository, monitor, interrupt, threads: 1, now: Timestamp::default(), is_past: false }
+}
+
+/// A check while the store refuses every request for keys that begin with `prefix`.
+fn run_denied(mut fixture: Fixture, prefix: &str) -> CheckReport {
+    let denied = FaultPlan::new(1).from(0, Fault::Deny).under(prefix);
+    let store = FaultyStore::new(Arc::new(fixture.store.clone()), denied);
+    fixture.client = Client::new(Arc::new(store)).unwrap();
+    run(&fixture, ReadData::None)
+}
+
 fn run_as(fixture: &Fixture, role: Role, read_data: ReadData) -> CheckReport {
     let repository = fixture.open_as(role);
-    let context = Context {
-        repository: &repository,
-        monitor: &SILENT,
-        interrupt: &fixture.interrupt,
-        threads: 3,
-        now: Timestamp { seconds: 1_700_000_100, nanos: 0 },
-        is_past: false,
-    };
+    let now = Timestamp { seconds: 1_700_000_100, nanos: 0 };
+    let context = Context { threads: 3, now, ..context(&repository, &SILENT, &fixture.interrupt) };
     check(&context, &CheckOptions { read_data, ..CheckOptions::default() }).unwrap()
 }
 
@@ -215,14 +226,7 @@ fn damage_of_config_sessions_and_slots_is_found() {
         let repository = fixture.open();
         let key = Key::new("config").unwrap();
         harm(&fixture, &key, &key, harm_kind);
-        let context = Context {
-            repository: &repository,
-            monitor: &SILENT,
-            interrupt: &fixture.interrupt,
-            threads: 1,
-            now: Timestamp::default(),
-            is_past: false,
-        };
+        let context = context(&repository, &SILENT, &fixture.interrupt);
         let report = check(&context, &CheckOptions::default()).unwrap();
         assert!(names(&report, &key), "{harm_kind:?}\n{}", findings(&report));
     }
@@ -353,34 +357,24 @@ fn a_shared_tree_is_read_once_and_its_damage_told_of_every_snapshot() {
 
 #[test]
 fn what_could_not_be_checked_is_told_with_the_reason() {
-    let mut fixture = repository();
-    let denied = FaultPlan::new(1).from(0, Fault::Deny).under("config");
-    let store = FaultyStore::new(Arc::new(fixture.store.clone()), denied);
-    fixture.client = Client::new(Arc::new(store)).unwrap();
-    let report = run(&fixture, ReadData::None);
+    let report = run_denied(repository(), "config");
     assert!(report.unchecked.len() == 1 && report.unchecked[0].contains("no permission"), "{report:?}");
 }
 
 #[test]
 fn a_snapshot_that_the_store_does_not_return_is_neither_damaged_nor_checked() {
-    let mut fixture = repository();
+    let fixture = repository();
     let key = fixture.keys("snapshots/").remove(0);
-    let denied = FaultPlan::new(1).from(0, Fault::Deny).under(key.as_str());
-    let store = FaultyStore::new(Arc::new(fixture.store.clone()), denied);
-    fixture.client = Client::new(Arc::new(store)).unwrap();
-    let report = run(&fixture, ReadData::None);
+    let report = run_denied(fixture, key.as_str());
     assert_eq!((findings(&report).as_str(), report.failure()), ("", Some(ErrorKind::Failed)));
     assert!(report.unchecked.iter().any(|text| text.contains(key.as_str())), "{report:?}");
 }
 
 #[test]
 fn a_runbook_that_the_store_does_not_return_is_not_passed_over() {
-    let mut fixture = repository();
+    let fixture = repository();
     fixture.client.create(&Key::new("runbooks/a/1").unwrap(), "x".into()).unwrap();
-    let denied = FaultPlan::new(1).from(0, Fault::Deny).under("runbooks/a/1");
-    let store = FaultyStore::new(Arc::new(fixture.store.clone()), denied);
-    fixture.client = Client::new(Arc::new(store)).unwrap();
-    let report = run(&fixture, ReadData::None);
+    let report = run_denied(fixture, "runbooks/a/1");
     assert!(report.unchecked.iter().any(|text| text.contains("runbooks/a/1")), "{report:?}");
 }
 
@@ -417,8 +411,7 @@ fn packs_that_replace_a_vanished_pack_are_read_and_no_pack_is_read_twice() {
     let fixture = repository();
     let repository = &fixture.open();
     let (monitor, interrupt) = (&Pruner(Mutex::new((fixture, Vec::new()))), &Interrupt::default());
-    let context =
-        Context { repository, monitor, interrupt, threads: 1, now: Timestamp::default(), is_past: false };
+    let context = context(repository, monitor, interrupt);
     let report = check(&context, &CheckOptions { read_data: ReadData::All, ..Default::default() }).unwrap();
     let (fixture, read) = &*monitor.0.lock().unwrap();
     let stored = fixture.keys("packs/").len();
@@ -448,8 +441,7 @@ fn damage_is_not_forgotten_when_a_vanished_pack_makes_a_check_start_over() {
     let fixture = repository();
     let repository = &fixture.open();
     let (monitor, interrupt) = (&Pruner(fixture, Mutex::default()), &Interrupt::default());
-    let context =
-        Context { repository, monitor, interrupt, threads: 1, now: Timestamp::default(), is_past: false };
+    let context = context(repository, monitor, interrupt);
     let report = check(&context, &CheckOptions { read_data: ReadData::All, ..Default::default() }).unwrap();
     assert!(names(&report, &monitor.1.lock().unwrap()[0].0), "{}", findings(&report));
 }

@@ -138,4 +138,4 @@ pub fn for_all<T: Sync, R: Send>(
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

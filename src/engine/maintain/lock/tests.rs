@@ -60,7 +60,7 @@ fn in_days(fake: &Fake, days: i64) -> Option<Timestamp> {
 }
 
 /// Nobody watches, and nobody interrupts.
-fn context() -> Context<'static> {
+pub fn context() -> Context<'static> {
     static INTERRUPT: LazyLock<Interrupt> = LazyLock::new(Interrupt::default);
     Context { monitor: &Silent, interrupt: &INTERRUPT }
 }

@@ -7,10 +7,11 @@ use bytes::Bytes;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::ChunkKind;
-use crate::base::monitor::{Interrupt, Listener, Silent};
+use crate::base::monitor::Listener;
 use crate::maintain::check::fixture::{Fixture, Spec, noise};
+use crate::maintain::lock::Place;
+use crate::maintain::lock::tests::context;
 use crate::maintain::lock::versions::HiddenObjects;
-use crate::maintain::lock::{Context, Place};
 use crate::maintain::recover::apply::Recovered;
 use crate::maintain::recover::history::{Change, History};
 use crate::maintain::recover::plan::Plan;
@@ -24,7 +25,6 @@ use crate::repo::open::{LocalPaths, OpenError, Repository};
 use crate::store::client::Client;
 use crate::store::contract::key;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
 use crate::store::memory::MemoryStore;
 use crate::store::s3::S3Store;
 use crate::store::s3::tests::fake::Fake;
@@ -37,10 +37,6 @@ const AGES: Ages =
 
 fn place(store: S3Store) -> Place {
     Place { name: None, client: Client::new(Arc::new(store)).unwrap() }
-}
-
-fn with_context<T>(work: impl FnOnce(&Context<'_>) -> T) -> T {
-    work(&Context { monitor: &Silent, interrupt: &Interrupt::default() })
 }
 
 /// A bucket with one snapshot.
@@ -84,16 +80,15 @@ impl Bucket {
 
     fn survey(&self, place: &Place) -> Survey {
         let history = History::read(vec![place.clone()], None).unwrap();
-        with_context(|context| Survey::take(history, &Request::default(), self, context)).unwrap().0
+        Survey::take(history, &Request::default(), self, &context()).unwrap().0
     }
 
     fn plan(&self, place: &Place) -> Plan {
-        with_context(|context| Plan::make(self.survey(place), &Request::default(), self.fake.time(), context))
-            .unwrap()
+        Plan::make(self.survey(place), &Request::default(), self.fake.time(), &context()).unwrap()
     }
 
     fn recover(&self, place: &Place) -> Recovered {
-        let done = with_context(|context| self.plan(place).apply(0, context)).unwrap();
+        let done = self.plan(place).apply(0, &context()).unwrap();
         assert!(done.troubles.is_empty() && self.plan(place).is_empty(), "{done:?}");
         self.assert_is_whole(&self.owner.client);
         done
@@ -123,14 +118,14 @@ impl Bucket {
     fn plan_sweep(&self) -> SweepPlan {
         let survey = self.survey(&self.owner);
         let opened = (&survey, survey.opened.as_ref().unwrap());
-        with_context(|context| sweep::plan(opened, AGES, self.fake.time(), context)).unwrap().remove(0)
+        sweep::plan(opened, AGES, self.fake.time(), &context()).unwrap().remove(0)
     }
 
     /// The versions and markers that went, and the versions that are locked.
     fn sweep(&self, plan: &SweepPlan) -> (u64, u64, u64) {
         let clearance =
             take::now(self.fixture.open().repository()).unwrap().clearance(Revoked::Keep).unwrap();
-        let swept = with_context(|context| plan.execute(&self.owner, &clearance, context)).unwrap();
+        let swept = plan.execute(&self.owner, &clearance, &context()).unwrap();
         assert!(swept.troubles.is_empty(), "{swept:?}");
         (swept.versions, swept.markers, swept.locked)
     }
@@ -189,10 +184,10 @@ fn the_result_is_copied_without_what_is_foreign_and_a_copy_goes_on() {
     let (pack, all) =
         (bucket.fixture.packs_of(ChunkKind::Data).remove(0), bucket.fixture.keys("").len() as u64);
     target.create(&pack, Bytes::from_static(b"another")).unwrap();
-    let copied = with_context(|context| plan.copy(&target, context)).unwrap();
+    let copied = plan.copy(&target, &context()).unwrap();
     assert!(copied.objects == all - 1 && copied.troubles[0].why.contains("already exists"), "{copied:?}");
     target.delete(&pack).unwrap();
-    let copied = with_context(|context| plan.copy(&target, context)).unwrap();
+    let copied = plan.copy(&target, &context()).unwrap();
     assert_eq!((copied.objects, copied.present, target.list("").unwrap().len() as u64), (1, all - 1, all));
     bucket.assert_is_whole(&target);
 }
@@ -205,8 +200,7 @@ fn of_several_repositories_in_one_place_a_time_or_a_fingerprint_chooses() {
     other.keys("").iter().for_each(|key| bucket.owner.client.put(key, other.get(key)).unwrap());
     let survey = |request: Request| {
         let history = History::read(vec![bucket.owner.clone()], None).unwrap();
-        with_context(|context| Survey::take(history, &request, &bucket, context))
-            .map(|(survey, _)| survey.opened)
+        Survey::take(history, &request, &bucket, &context()).map(|(survey, _)| survey.opened)
     };
     assert!(
         matches!(survey(Request::default()), Err(RecoverError::Several { found, .. }) if found.len() == 2)

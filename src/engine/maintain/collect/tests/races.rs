@@ -1,17 +1,15 @@
 //! Moments at which a collector and others meet, played one by one.
 
 use std::collections::HashSet;
-use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-
-use bytes::Bytes;
 
 use crate::base::ids::{ChunkKind, PackName};
 use crate::base::monitor::{Interrupt, Silent};
 use crate::base::time::Clock as _;
 use crate::maintain::collect::mark::{Choice, Marked, mark};
 use crate::maintain::collect::repack::repack;
+use crate::maintain::collect::tests::replicas::Replica;
 use crate::maintain::collect::tests::world::{World, bytes_of};
 use crate::maintain::retention::groups::group;
 use crate::maintain::retention::{Policy, Verdict};
@@ -22,53 +20,8 @@ use crate::repo::snapshot::session::SessionError;
 use crate::repo::validity::epoch::Epoch;
 use crate::repo::validity::epoch_store;
 use crate::repo::validity::visible::Visibility;
+use crate::store::BlockingStore as _;
 use crate::store::client::Client;
-use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::store::memory::MemoryStore;
-use crate::store::{BlockingStore, ObjectMeta};
-
-/// A store whose first listing of the index is an old one.
-#[derive(Clone, Debug)]
-struct Late {
-    inner: MemoryStore,
-    index: Arc<Mutex<Option<Vec<ObjectMeta>>>>,
-}
-
-impl BlockingStore for Late {
-    fn location_now(&self) -> String {
-        self.inner.location_now()
-    }
-
-    fn create_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {
-        self.inner.create_now(key, body)
-    }
-
-    fn put_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {
-        self.inner.put_now(key, body)
-    }
-
-    fn get_now(&self, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
-        self.inner.get_now(key, max_bytes)
-    }
-
-    fn get_range_now(&self, key: &Key, range: Range<u64>) -> Result<Bytes, StoreError> {
-        self.inner.get_range_now(key, range)
-    }
-
-    fn stat_now(&self, key: &Key) -> Result<ObjectMeta, StoreError> {
-        self.inner.stat_now(key)
-    }
-
-    fn list_now(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
-        let old = if prefix == "index/" { self.index.lock().unwrap().take() } else { None };
-        old.map_or_else(|| self.inner.list_now(prefix), Ok)
-    }
-
-    fn delete_now(&self, key: &Key) -> Result<(), StoreError> {
-        self.inner.delete_now(key)
-    }
-}
 
 #[test]
 fn packs_that_are_deleted_while_a_backup_begins_are_not_called_lost() {
@@ -81,7 +34,7 @@ fn packs_that_are_deleted_while_a_backup_begins_are_not_called_lost() {
     world.forget(&world.plain(), old.id).unwrap();
     let elsewhere = world.repository("elsewhere", world.client());
     assert_eq!(world.collect(&elsewhere, Duration::ZERO).unwrap().packs_deleted, 2);
-    let late = Late { inner: world.store.clone(), index: Arc::clone(&index) };
+    let late = Replica { store: world.store.clone(), old_index: Arc::clone(&index), ..Replica::default() };
     let repository = world.repository("plain", Client::new(Arc::new(late)).unwrap());
     let (_, _, lost) = repository.begin_session("host", world.clock.now()).unwrap();
     assert!(index.lock().unwrap().is_none());

@@ -2,7 +2,7 @@
 //! reached only the first.
 
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -38,19 +38,23 @@ pub fn client_with_rights(stores: &[MemoryStore], away: Option<usize>, writes_ep
         return Client::new(Arc::new(only.clone())).unwrap();
     }
     let open = |(at, store): (usize, &MemoryStore)| {
+        let (store, is_away, refuses_epochs) = (store.clone(), away == Some(at), !writes_epochs);
         let store: Arc<dyn Store> =
-            Arc::new(Replica { store: store.clone(), is_away: away == Some(at), writes_epochs });
+            Arc::new(Replica { store, is_away, refuses_epochs, ..Replica::default() });
         Opened { spec: ReplicaSpec::new(format!("r{at}"), format!("/nowhere/{at}")), store: Ok(store) }
     };
     let replicas = stores.iter().enumerate().map(open).collect();
     Client::new(Arc::new(ReplicatedStore::new(replicas, SetOptions::default(), None).unwrap())).unwrap()
 }
 
-#[derive(Clone, Debug)]
-struct Replica {
-    store: MemoryStore,
-    is_away: bool,
-    writes_epochs: bool,
+/// A store as one machine sees it.
+#[derive(Clone, Debug, Default)]
+pub struct Replica {
+    pub store: MemoryStore,
+    pub is_away: bool,
+    pub refuses_epochs: bool,
+    /// If set, the first listing of the index is this old one.
+    pub old_index: Arc<Mutex<Option<Vec<ObjectMeta>>>>,
 }
 
 impl Replica {
@@ -65,7 +69,7 @@ impl BlockingStore for Replica {
     }
 
     fn create_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {
-        if !self.writes_epochs && key.as_str().starts_with("epochs/") {
+        if self.refuses_epochs && key.as_str().starts_with("epochs/") {
             return Err(StoreError::ReadOnly { location: self.location_now(), key: key.to_string() });
         }
         self.reach()?.create_now(key, body)
@@ -88,7 +92,8 @@ impl BlockingStore for Replica {
     }
 
     fn list_now(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
-        self.reach()?.list_now(prefix)
+        let old = if prefix == "index/" { self.old_index.lock().unwrap().take() } else { None };
+        old.map_or_else(|| self.reach()?.list_now(prefix), Ok)
     }
 
     fn delete_now(&self, key: &Key) -> Result<(), StoreError> {
