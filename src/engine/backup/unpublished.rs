@@ -56,17 +56,7 @@ impl<'a> Unpublished<'a> {
         rows.add_pack(pack, directory);
         rows.sort();
         let keyring = self.repository.keyring();
-        let header = SegmentHeader {
-            epoch: None,
-            is_last: false,
-            session: self.session.id(),
-            host: self.session.host().to_owned(),
-            number: 0,
-            previous: None,
-            certificate: keyring.certificate().clone(),
-            publisher: None,
-            replaces: Vec::new(),
-        };
+        let header = SegmentHeader::first(self.session.id(), self.session.host(), keyring.certificate());
         let sign = |hash: &[u8; 32]| keyring.sign(segment::SIGN_CONTEXT, hash);
         if let Ok(note) = segment::encode_segment(&header, &rows, keyring.index_recipient(), sign) {
             let _ = fs::write(self.dir.join(pack.name.to_string()), note);

@@ -86,6 +86,23 @@ pub enum SegmentError {
     Signature(String),
 }
 
+impl<C> SegmentHeader<C> {
+    /// The header of a session's first segment, which says nothing more.
+    pub fn first(session: SnapshotId, host: &str, certificate: C) -> Self {
+        Self {
+            session,
+            host: host.to_owned(),
+            number: 0,
+            previous: None,
+            certificate,
+            publisher: None,
+            replaces: Vec::new(),
+            epoch: None,
+            is_last: false,
+        }
+    }
+}
+
 impl SegmentRows {
     /// Adds everything that a pack's directory contains.
     pub fn add_pack(&mut self, pack: PackRow, directory: &Directory) {

@@ -138,18 +138,7 @@ fn a_segment_that_is_merged_into_another_while_it_is_read_is_no_damage() {
     let recipient = identity.to_recipient();
     let key = |name: u8| Key::new(segment_key(&SegmentName([name; 16]))).unwrap();
     let put = move |client: &Client, name: u8, rows: &SegmentRows| {
-        let (session, host) = (SnapshotId([0; 16]), "host".to_owned());
-        let header = SegmentHeader {
-            epoch: None,
-            is_last: false,
-            session,
-            host,
-            number: 0,
-            previous: None,
-            certificate: (),
-            publisher: None,
-            replaces: Vec::new(),
-        };
+        let header = SegmentHeader::first(SnapshotId([0; 16]), "host", ());
         client.create(&key(name), encode_segment(&header, rows, &recipient, |_| [0; 64]).unwrap()).unwrap();
     };
     (0..20).for_each(|name| put(&client, name, &rows(u32::from(name) * CHUNKS, name)));

@@ -430,14 +430,9 @@ impl IndexedRepository {
     /// The ids in `list`; an indirect list is read and expanded.
     pub fn resolve(&self, list: &ChunkList) -> Result<Vec<ChunkId>, ReadError> {
         let mut ids = Vec::new();
-        self.each_id(
-            list,
-            |error| error,
-            |id| {
-                ids.push(id);
-                Ok(())
-            },
-        )?;
+        for part in self.id_parts(list) {
+            ids.extend(part?);
+        }
         Ok(ids)
     }
 

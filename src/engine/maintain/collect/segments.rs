@@ -129,17 +129,8 @@ pub fn write(
 ) -> Result<(), CollectError> {
     let keyring = repository.keyring();
     rows.sort();
-    let header = SegmentHeader {
-        epoch: None,
-        is_last: false,
-        session: SnapshotId(random_bytes()),
-        host: keyring.host().to_owned(),
-        number: 0,
-        previous: None,
-        certificate: keyring.certificate().clone(),
-        publisher: Some(publisher.clone()),
-        replaces,
-    };
+    let first = SegmentHeader::first(SnapshotId(random_bytes()), keyring.host(), keyring.certificate());
+    let header = SegmentHeader { publisher: Some(publisher), replaces, ..first };
     let sign = |hash: &[u8; 32]| keyring.sign(segment::SIGN_CONTEXT, hash);
     let object = segment::encode_segment(&header, rows, keyring.index_recipient(), sign)
         .map_err(CollectError::Merge)?;

@@ -16,9 +16,7 @@ use crate::base::time::Timestamp;
 use crate::crypto::derive::dedup_commitment;
 use crate::crypto::sign::SigningKey;
 use crate::crypto::x25519::Identity;
-use crate::repo::config::{
-    ChunkerSpec, Commitment, Config, GENERATIONS_MAX, Generation, PublicHalves, RepositoryId,
-};
+use crate::repo::config::{ChunkerSpec, Commitment, Config, GENERATIONS_MAX, PublicHalves, RepositoryId};
 use crate::repo::keys::keyring::{Keyring, restorer_contents};
 use crate::repo::keys::slots::contents::{Contents, GenerationKeys, IdentityField, secret_from_hex};
 use crate::repo::keys::slots::error::SlotError;
@@ -248,17 +246,11 @@ impl Found {
             let found = self.identities.iter().find(|held| (held.0, held.1) == (generation, name));
             found.map(|held| held.2.clone()).ok_or_else(|| missing(&format!("{name} identity {generation}")))
         };
-        let (mut keys, mut generations) = (Vec::new(), Vec::new());
+        let mut keys = Vec::new();
         let last = self.identities.iter().map(|held| held.0).max().ok_or_else(|| missing("identity"))?;
         // The loop fails at the first missing generation, so a huge bogus `last` is harmless.
         for number in 1..=last {
             let (data, meta, index) = (one(number, "data")?, one(number, "meta")?, one(number, "index")?);
-            generations.push(Generation {
-                number,
-                data: data.to_recipient(),
-                meta: meta.to_recipient(),
-                index: index.to_recipient(),
-            });
             let (data, meta) = (Some(IdentityField(data)), Some(IdentityField(meta)));
             keys.push(GenerationKeys { number, index: IdentityField(index), meta, data });
         }
@@ -269,7 +261,7 @@ impl Found {
             signer: root.public(),
             commitment: Commitment(dedup_commitment(&dedup)),
             chunker: self.chunker.ok_or_else(|| missing("chunker"))?,
-            generations,
+            generations: keys.iter().filter_map(GenerationKeys::recipients).collect(),
         };
         // The fingerprint covers the dedup secret and the root key, which have no checksums of their own.
         let fingerprint = self.fingerprint.ok_or_else(|| missing("fingerprint"))?;

@@ -127,13 +127,7 @@ impl Search<'_> {
         });
         slots.truncate(limits::SLOTS_MAX);
         let names: Vec<String> = slots.into_iter().map(|slot| slot.name).collect();
-        for effort in Effort::ALL {
-            for name in self.in_order(effort, &names) {
-                if self.try_slot(&name, effort) && self.is_satisfied(preference.role) {
-                    return Ok(());
-                }
-            }
-        }
+        self.try_these(preference.role, &names);
         Ok(())
     }
 
