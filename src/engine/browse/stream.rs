@@ -274,11 +274,11 @@ fn fill_alone(repository: &IndexedRepository, cell: &Arc<Cell>, decompressor: &m
 /// How many of the first `cells` are adjacent in one pack and worth a single request.
 fn run_len(cells: &[Arc<Cell>]) -> usize {
     let first = &cells[0].place;
-    let mut end = u64::from(first.block_offset) + u64::from(first.frame_len);
+    let mut end = first.frame().end;
     let mut count = 1;
     for cell in &cells[1..] {
         let place = &cell.place;
-        let next_end = u64::from(place.block_offset) + u64::from(place.frame_len);
+        let next_end = place.frame().end;
         let follows = place.pack == first.pack
             && place.pack_len == first.pack_len
             && u64::from(place.block_offset) == end;
@@ -299,8 +299,7 @@ fn fill_run(
     let (first, last) = (&run[0].place, &run[run.len() - 1].place);
     let pack = first.pack;
     let start = u64::from(first.block_offset);
-    let plain = start..u64::from(last.block_offset) + u64::from(last.frame_len);
-    let frames = repository.read_plain(&pack, first.kind, first.pack_len, plain)?;
+    let frames = repository.read_plain(&pack, first.kind, first.pack_len, start..last.frame().end)?;
     for cell in run {
         let at = (u64::from(cell.place.block_offset) - start) as usize;
         let frame = &frames[at..at + cell.place.frame_len as usize];

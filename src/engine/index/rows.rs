@@ -1,5 +1,7 @@
 //! The fixed-size rows of segments and runs: packs, blocks, chunks. All numbers are little-endian.
 
+use std::ops::Range;
+
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
 
@@ -172,6 +174,12 @@ impl ChunkRow {
 }
 
 impl Location {
+    /// Where the compressed frame of the chunk's block lies in the plaintext of its pack.
+    pub fn frame(&self) -> Range<u64> {
+        let start = u64::from(self.block_offset);
+        start..start + u64::from(self.frame_len)
+    }
+
     /// The chunk's share of its block's compressed frame, in bytes.
     pub fn stored_share(&self) -> u64 {
         u64::from(self.frame_len) * u64::from(self.len) / u64::from(self.raw_len.max(1))

@@ -32,6 +32,7 @@ use crate::crypto::x25519::Identity;
 use crate::index::cache::Index;
 use crate::index::error::IndexError;
 use crate::index::rows::{Location, PackRow};
+use crate::pack::directory::Directory;
 use crate::pack::reader::{PackError, PackReader, chunk_id, pack_key};
 use crate::repo::keys::keyring::KeyError;
 use crate::repo::open::Repository;
@@ -237,6 +238,13 @@ impl IndexedRepository {
         Ok(reader)
     }
 
+    /// The directory that `pack` has of itself.
+    pub fn pack_directory(&self, pack: &PackRow) -> Result<Directory, ReadError> {
+        let reader = self.pack_reader(&pack.name, pack.kind, pack.sealed_len)?;
+        let directory = reader.read_directory(&mut |range| self.fetch(&pack.name, range));
+        directory.map_err(|error| pack_error(pack.name, error))
+    }
+
     fn knows_header(&self, pack: &PackName) -> bool {
         self.readers.lock().unwrap_or_else(PoisonError::into_inner).contains_key(pack)
     }
@@ -378,9 +386,7 @@ impl IndexedRepository {
             return Ok(block);
         }
         let mut decompressor = Decompressor::new().map_err(ReadError::Setup)?;
-        let start = u64::from(location.block_offset);
-        let plain = start..start + u64::from(location.frame_len);
-        let frame = self.read_plain(&location.pack, location.kind, location.pack_len, plain)?;
+        let frame = self.read_plain(&location.pack, location.kind, location.pack_len, location.frame())?;
         let block = decompressor
             .decompress(&frame, location.raw_len as usize)
             .map_err(|error| pack_error(location.pack, PackError::Block(error)))?;
@@ -469,10 +475,8 @@ fn block_of(
     fetch: &mut impl FnMut(Range<u64>) -> Result<Bytes, StoreError>,
 ) -> Result<Vec<u8>, ReadError> {
     let mut decompressor = Decompressor::new().map_err(ReadError::Setup)?;
-    let start = u64::from(location.block_offset);
-    let frame = start..start + u64::from(location.frame_len);
     reader
-        .read_block(frame, location.raw_len, &mut decompressor, fetch)
+        .read_block(location.frame(), location.raw_len, &mut decompressor, fetch)
         .map_err(|error| pack_error(location.pack, error))
 }
 

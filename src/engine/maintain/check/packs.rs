@@ -30,9 +30,9 @@ use crate::maintain::check::vouch::VerifiedList;
 use crate::maintain::check::{CheckOptions, Context, ReadData, selection};
 use crate::pack::directory::{Block, Directory, TRAILER_BYTES, Trailer};
 use crate::pack::reader::pack_key;
+use crate::repo::read::ReadError;
 use crate::repo::read::damage::{WHOLE, part_of_block, part_of_chunk};
 use crate::repo::read::verified::VerifiedPacks;
-use crate::repo::read::{ReadError, pack_error};
 use crate::repo::remedy::Remedy;
 use crate::store::archive::Warmth;
 use crate::store::error::StoreError;
@@ -184,15 +184,10 @@ pub fn read_packs(
 fn unopened(context: &Context<'_>, packs: &[PackRow]) -> Result<BTreeSet<PackName>, CheckError> {
     let repository = context.repository;
     context.monitor.event(Event::Total { files: packs.len() as u64, bytes: 0 });
-    let open = |pack: &PackRow| {
-        let reader = repository.pack_reader(&pack.name, pack.kind, pack.sealed_len)?;
-        let directory = reader.read_directory(&mut |range| repository.fetch(&pack.name, range));
-        directory.map(drop).map_err(|error| pack_error(pack.name, error))
-    };
     let found = parallel::try_map(repository.repository().client().at_once(packs.len()), packs, |pack| {
         context.check()?;
         context.monitor.event(Event::Advance { files: 1, bytes: 0 });
-        match open(pack) {
+        match repository.pack_directory(pack).map(drop) {
             Ok(()) | Err(ReadError::Key(_) | ReadError::Fetch { source: StoreError::Cold { .. }, .. }) => {
                 Ok(None)
             }
@@ -509,13 +504,9 @@ fn read_pieces(context: &Context<'_>, pack: &PackRow, read: &mut Read) {
 /// The blocks of a pack from its own directory, or from the index if the directory is damaged.
 fn places_of_blocks(context: &Context<'_>, pack: &PackRow) -> Vec<Location> {
     let repository = context.repository;
-    let directory = repository
-        .pack_reader(&pack.name, pack.kind, pack.sealed_len)
-        .ok()
-        .and_then(|reader| reader.read_directory(&mut |range| repository.fetch(&pack.name, range)).ok());
     let mut places: HashMap<u32, Location> = HashMap::new();
-    match directory {
-        Some(directory) => places.extend(directory.blocks.iter().map(|block| {
+    match repository.pack_directory(pack) {
+        Ok(directory) => places.extend(directory.blocks.iter().map(|block| {
             let place = Location {
                 pack: pack.name,
                 kind: pack.kind,
@@ -528,7 +519,7 @@ fn places_of_blocks(context: &Context<'_>, pack: &PackRow) -> Vec<Location> {
             };
             (block.offset, place)
         })),
-        None => repository.index().for_each(|_, place| {
+        Err(_) => repository.index().for_each(|_, place| {
             if place.pack == pack.name {
                 places.entry(place.block_offset).or_insert(*place);
             }

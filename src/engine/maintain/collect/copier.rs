@@ -89,7 +89,7 @@ fn fetch(indexed: &IndexedRepository, span: &[Moved]) -> Vec<u8> {
         // Otherwise the header would be fetched together with everything up to this span.
         let _ = indexed.pack_reader(&first.pack, first.kind, first.pack_len);
     }
-    let range = u64::from(first.block_offset)..u64::from(last.block_offset) + u64::from(last.frame_len);
+    let range = first.frame().start..last.frame().end;
     indexed.read_plain(&first.pack, first.kind, first.pack_len, range).unwrap_or_default()
 }
 

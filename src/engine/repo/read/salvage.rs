@@ -36,8 +36,7 @@ impl IndexedRepository {
             return Some(block);
         }
         let reader = self.pack_reader(&location.pack, location.kind, location.pack_len).ok()?;
-        let start = u64::from(location.block_offset);
-        let frame = start..start + u64::from(location.frame_len);
+        let frame = location.frame();
         let key = Key::new(pack_key(&location.pack)).ok()?;
         let mut fetch = |range| self.fetch_patched(&key, &Patch::default(), range);
         let mut decompressor = Decompressor::new().ok()?;
@@ -58,10 +57,8 @@ impl IndexedRepository {
         location: &Location,
         intact: impl Fn(Bytes) -> Option<Bytes>,
     ) -> Option<Bytes> {
-        let start = u64::from(location.block_offset);
         let read = |reader: &PackReader, fetch: &mut Fetch<'_>| {
-            let (frame, mut decompressor) =
-                (start..start + u64::from(location.frame_len), Decompressor::new().ok()?);
+            let (frame, mut decompressor) = (location.frame(), Decompressor::new().ok()?);
             let block = reader
                 .read_damaged_block(frame, location.raw_len, &mut decompressor, &mut |range| fetch(range));
             let block = Bytes::from(block.ok()?);

@@ -13,7 +13,7 @@ use crate::index::rows::{Location, PackRow};
 use crate::index::segment::SegmentRows;
 use crate::pack::directory::Directory;
 use crate::pack::reader::is_meta_name;
-use crate::repo::read::{IndexedRepository, ReadError, pack_error};
+use crate::repo::read::{IndexedRepository, ReadError, pack_row};
 use crate::store::error::StoreError;
 use crate::sys::parallel;
 use crate::text::format;
@@ -39,10 +39,7 @@ impl IndexedRepository {
 
     /// False if the pack's directory shows that the chunk is not at `place`, so only the index is wrong.
     pub(super) fn is_placed_there(&self, id: &ChunkId, place: &Location) -> bool {
-        let reader = self.pack_reader(&place.pack, place.kind, place.pack_len);
-        let directory =
-            reader.map(|reader| reader.read_directory(&mut |range| self.fetch(&place.pack, range)).ok());
-        let Ok(Some(directory)) = directory else { return true };
+        let Ok(directory) = self.pack_directory(&pack_row(place)) else { return true };
         let block = directory.blocks.iter().find(|block| block.offset == place.block_offset);
         let mut offset = 0;
         block.is_some_and(|block| {
@@ -112,11 +109,7 @@ impl IndexedRepository {
         };
         for kind in [likely, other] {
             let row = PackRow { name, kind, sealed_len };
-            let read = self.pack_reader(&name, kind, sealed_len).and_then(|reader| {
-                let mut fetch = |range| self.fetch(&name, range);
-                reader.read_directory(&mut fetch).map_err(|error| pack_error(name, error))
-            });
-            match read {
+            match self.pack_directory(&row) {
                 Ok(directory) if directory.kind == kind => return Ok(Some((row, directory))),
                 Ok(_) | Err(ReadError::Key(_) | ReadError::Fetch { source: StoreError::Cold { .. }, .. }) => {
                 }

@@ -13,10 +13,6 @@ const SPAN_BYTES: u64 = 4 << 20;
 /// Unwanted bytes between two blocks that cost less than another request to a remote store.
 const DISTANT_GAP_BYTES: u64 = 256 << 10;
 
-fn end_of(place: &Location) -> u64 {
-    u64::from(place.block_offset) + u64::from(place.frame_len)
-}
-
 fn is_same_block(one: &Location, other: &Location) -> bool {
     let block = |place: &Location| (place.pack, place.block_offset, place.frame_len, place.raw_len);
     block(one) == block(other)
@@ -33,7 +29,7 @@ impl IndexedRepository {
         for (rank, (place, item)) in wanted {
             let last = spans.last().and_then(|(_, span)| span.last()).map(|(last, _)| *last);
             let last = last.filter(|last| (last.pack, last.pack_len) == (place.pack, place.pack_len));
-            let gap = last.map(|last| u64::from(place.block_offset).saturating_sub(end_of(&last)));
+            let gap = last.map(|last| u64::from(place.block_offset).saturating_sub(last.frame().end));
             let is_shared = last.is_some_and(|last| is_same_block(&last, &place));
             let own = if is_shared { 0 } else { u64::from(place.raw_len.max(place.frame_len)) };
             let gap = gap.filter(|gap| is_shared || *gap <= gap_bytes && bytes + gap + own <= SPAN_BYTES);
@@ -56,7 +52,7 @@ impl IndexedRepository {
     pub fn read_span<T>(&self, span: &[(Location, T)]) -> Result<Vec<Bytes>, ReadError> {
         let Some((first, _)) = span.first() else { return Ok(Vec::new()) };
         let start = u64::from(first.block_offset);
-        let end = span.iter().map(|(place, _)| end_of(place)).fold(start, u64::max);
+        let end = span.iter().map(|(place, _)| place.frame().end).fold(start, u64::max);
         let frames = self.read_plain(&first.pack, first.kind, first.pack_len, start..end)?;
         let mut decompressor = Decompressor::new().map_err(ReadError::Setup)?;
         let mut blocks = Vec::with_capacity(span.len());

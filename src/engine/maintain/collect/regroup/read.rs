@@ -14,7 +14,7 @@ use crate::maintain::collect::error::CollectError;
 use crate::pack::block::{BlockCompressor, Summed};
 use crate::pack::grouping::Grouping;
 use crate::pack::reader::PackReader;
-use crate::repo::read::{IndexedRepository, ReadError, pack_error};
+use crate::repo::read::{IndexedRepository, ReadError};
 use crate::sys::parallel::{self, lock};
 
 /// What one download holds at most: its frames and its blocks.
@@ -34,10 +34,8 @@ pub struct LotReader<'a> {
 impl LotReader<'_> {
     /// The chunks of `pack` in storage order, by its own directory. That saves a pass over the index for each lot.
     pub fn chunks_of(&self, pack: &PackRow) -> Result<Vec<Moved>, ReadError> {
-        let reader = self.indexed.pack_reader(&pack.name, pack.kind, pack.sealed_len)?;
-        let directory = reader.read_directory(&mut |range| self.indexed.fetch(&pack.name, range));
         let mut rows = SegmentRows::default();
-        rows.add_pack(*pack, &directory.map_err(|error| pack_error(pack.name, error))?);
+        rows.add_pack(*pack, &self.indexed.pack_directory(pack)?);
         let chunks = rows.chunks.iter();
         Ok(chunks
             .filter_map(|one| Some((one.id, Location::join(pack, &rows.blocks[one.block as usize], one)?)))
