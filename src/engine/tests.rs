@@ -22,6 +22,7 @@ use crate::backup::options::{BackupOptions, Source};
 use crate::backup::prepare::prepare;
 use crate::backup::run::backup;
 use crate::base::budget::Budget;
+use crate::base::error_kind::chain;
 use crate::base::monitor::{Interrupt, Silent};
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
@@ -254,13 +255,13 @@ impl<'a> Run<'a> {
 
     fn outcome(&self, damage: Damage) -> Outcome {
         if let Err(error) = self.back_up() {
-            return Outcome::NotBackedUp(told(&*error));
+            return Outcome::NotBackedUp(chain(&*error));
         }
         let restored = self.restore("one");
         let outcome = match restored {
             Ok(target) if self.is_right(&target) => return Outcome::Restored,
             Ok(_) => Outcome::Wrong("a restore says that it succeeded, and did not".into()),
-            Err(error) => Outcome::NotRestored(told(&*error)),
+            Err(error) => Outcome::NotRestored(chain(&*error)),
         };
         // What was acknowledged is there as soon as the store works again.
         self.faulty.disarm();
@@ -268,14 +269,9 @@ impl<'a> Run<'a> {
             (_, Ok(target)) if self.is_right(&target) => outcome,
             (Damage::InTheStore, Err(_)) => outcome,
             (_, Ok(_)) => Outcome::Wrong("the second restore is wrong".into()),
-            (_, Err(error)) => Outcome::Wrong(format!("what was acknowledged is lost: {}", told(&*error))),
+            (_, Err(error)) => Outcome::Wrong(format!("what was acknowledged is lost: {}", chain(&*error))),
         }
     }
-}
-
-fn told(error: &dyn Error) -> String {
-    let causes = std::iter::successors(error.source(), |&error| error.source());
-    causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
 }
 
 /// How many runs came out how.
@@ -419,7 +415,7 @@ fn a_bit_flipped_anywhere_in_what_is_read_first_of_a_pack_costs_another_reading(
         let plan = FaultPlan::new(seed).nth(seed % 2, Fault::FlipBit).only(Action::GetRange);
         let run = Run::new(&sample, seed, plan);
         run.back_up().unwrap();
-        let target = run.restore("one").unwrap_or_else(|error| panic!("seed {seed}: {}", told(&*error)));
+        let target = run.restore("one").unwrap_or_else(|error| panic!("seed {seed}: {}", chain(&*error)));
         assert!(run.is_right(&target), "seed {seed}");
         assert_eq!(run.faulty.faults(), 1, "seed {seed}");
     }
@@ -436,8 +432,8 @@ fn whatever_is_read_is_read_again_where_it_arrives_damaged() {
             });
             let run = Run::new(&sample, seed, plan);
             let what = format!("{prefix} {fault:?} seed {seed}");
-            run.back_up().unwrap_or_else(|error| panic!("{what}: {}", told(&*error)));
-            let target = run.restore("one").unwrap_or_else(|error| panic!("{what}: {}", told(&*error)));
+            run.back_up().unwrap_or_else(|error| panic!("{what}: {}", chain(&*error)));
+            let target = run.restore("one").unwrap_or_else(|error| panic!("{what}: {}", chain(&*error)));
             assert!(run.is_right(&target), "{what}");
             assert!(run.faulty.faults() > 0, "{what}");
         }

@@ -36,7 +36,7 @@ use crate::repo::objects::record::{self, RecordError};
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::made::Dating;
 use crate::repo::snapshot::twins::Tally;
-use crate::repo::tree::{ChunkList, encode_id, parse_id};
+use crate::repo::tree::{ChunkList, encode_id, is_zero, parse_id};
 use crate::repo::validity::forget::DecisionError;
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
@@ -343,10 +343,6 @@ pub struct Statistics {
     /// Set if these figures were far from the job's usual ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suspicion: Option<Suspicion>,
-}
-
-fn is_zero(count: &u64) -> bool {
-    *count == 0
 }
 
 /// How a backup differed from the earlier ones of its job, as after ransomware or the loss of a disk.

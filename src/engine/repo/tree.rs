@@ -110,7 +110,7 @@ struct Line<'a> {
     mtime: Timestamp,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     atime: Option<Timestamp>,
-    #[serde(default, skip_serializing_if = "is_zero_u64")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     size: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     target: Option<std::borrow::Cow<'a, str>>,
@@ -127,7 +127,7 @@ struct Line<'a> {
     hardlink: Option<(u64, u64)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     xattrs: Vec<(String, String)>,
-    #[serde(default, skip_serializing_if = "is_zero_u32")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     flags: u32,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     holes: Vec<(u64, u64)>,
@@ -170,12 +170,8 @@ pub fn parse_id(text: &str) -> Option<ChunkId> {
     Some(ChunkId(bytes.try_into().ok()?))
 }
 
-fn is_zero_u64(value: &u64) -> bool {
-    *value == 0
-}
-
-fn is_zero_u32(value: &u32) -> bool {
-    *value == 0
+pub(super) fn is_zero<T: Copy + Into<u64>>(number: &T) -> bool {
+    (*number).into() == 0
 }
 
 #[derive(Debug, thiserror::Error)]

@@ -12,7 +12,6 @@ use crate::index::segment::SegmentRows;
 use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::pack::reader::pack_key;
-use crate::repo::layout::host_for_key;
 use crate::repo::objects::copies::sound_directory;
 use crate::repo::snapshot::session::{Session, SessionError};
 use crate::store::key::Key;
@@ -53,11 +52,7 @@ fn add(context: &Context<'_>, pack: &PackRow, rows: &mut SegmentRows) -> Result<
 pub(super) fn publish(context: &Context<'_>, rows: &mut SegmentRows) -> Result<(), SessionError> {
     let repository = context.repository.repository();
     let (client, keyring) = (repository.client(), repository.keyring());
-    let host = match keyring.host() {
-        "*" => host_for_key(&process::host_name()),
-        host => host.to_owned(),
-    };
-    let session = Session::begin(client, keyring, &host, context.now)?;
+    let session = Session::begin(client, keyring, &keyring.host_or(&process::host_name()), context.now)?;
     let published = session.publish(keyring, rows);
     session.abandon();
     *rows = SegmentRows::default();

@@ -9,7 +9,7 @@ use crate::repo::census::records::Records;
 use crate::repo::census::witness::Witnesses;
 use crate::repo::census::{Census, Evidence, Standing};
 use crate::repo::open::Repository;
-use crate::repo::read::damage::{self, KnownDamage};
+use crate::repo::read::damage;
 use crate::repo::snapshot::remembered::{self, Head};
 use crate::repo::snapshot::{self, Listed, SnapshotError, listing, session, snapshot_key};
 use crate::store::error::StoreError;
@@ -107,14 +107,8 @@ fn look(
     let (records, mut witnesses) = (records?, witnesses.map_err(SnapshotError::Store)?);
     let listed = list()?;
     witnesses.explain(repository, &records, &listed).map_err(SnapshotError::Store)?;
-    let census = Census::of(Evidence {
-        remembered,
-        protected,
-        records,
-        witnesses,
-        listed,
-        known: KnownDamage::default(),
-    });
+    let evidence = Evidence { remembered, protected, records, witnesses, listed, ..Evidence::default() };
+    let census = Census::of(evidence);
     // Acceptances only matter if something is lost.
     if census.losses.is_empty() {
         return Ok(census);

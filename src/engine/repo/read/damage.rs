@@ -239,11 +239,9 @@ mod tests {
     fn known(packs: &[u8], accepted: &[&str]) -> KnownDamage {
         let bad = |name: &u8| (PackName([*name; 16]), BadPack { is_lost: true, ..BadPack::default() });
         KnownDamage {
-            mended: Default::default(),
-            snapshots: Default::default(),
-            log: Default::default(),
             packs: packs.iter().map(bad).collect(),
             accepted: accepted.iter().map(|key| ((*key).to_owned(), BTreeSet::new())).collect(),
+            ..KnownDamage::default()
         }
     }
 
