@@ -3,7 +3,7 @@
 //! The repository itself needs no lock; this only prevents two runs of one job from doing the same work.
 
 use std::fs::{File, OpenOptions, TryLockError};
-use std::io::{Read as _, Seek as _, Write as _};
+use std::io::{self, Read as _, Seek as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
@@ -46,20 +46,19 @@ impl LockError {
     }
 }
 
+/// Opens a file that is there to be locked, and creates it if necessary. A link is refused.
+pub fn open(path: &Path) -> io::Result<File> {
+    let mut options = OpenOptions::new();
+    options.read(true).write(true).create(true).truncate(false);
+    options.mode(0o600).custom_flags(libc::O_NOFOLLOW).open(path)
+}
+
 impl Lock {
     /// Takes the lock `path`, or fails immediately with the holder's pid. The file is never removed, because
     /// two processes could then lock different files with the same name.
     pub fn acquire(path: &Path) -> Result<Self, LockError> {
         let failed = |error| LockError::Sys(SysError::at("lock", path, error));
-        let mut file = OpenOptions::new()
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .mode(0o600)
-            .custom_flags(libc::O_NOFOLLOW)
-            .open(path)
-            .map_err(failed)?;
+        let mut file = open(path).map_err(failed)?;
         match file.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
@@ -82,9 +81,7 @@ impl Lock {
 /// Takes the lock `path`, waiting while another process holds it. Meant for short operations.
 pub fn acquire_waiting(path: &Path) -> Result<Lock, LockError> {
     let failed = |error| LockError::Sys(SysError::at("lock", path, error));
-    let mut options = OpenOptions::new();
-    options.read(true).write(true).create(true).truncate(false).mode(0o600);
-    let file = options.custom_flags(libc::O_NOFOLLOW).open(path).map_err(failed)?;
+    let file = open(path).map_err(failed)?;
     file.lock().map_err(failed)?;
     Ok(Lock { _file: file })
 }

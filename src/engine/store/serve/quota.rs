@@ -4,9 +4,9 @@
 //! then a line for each object that it added. Once the total would pass the quota, the lines of objects that
 //! are gone are dropped. The ledger stays locked during a write, so that all connections of a host take turns.
 
-use std::fs::{DirBuilder, File, OpenOptions};
+use std::fs::{DirBuilder, File};
 use std::io::{self, BufRead as _, BufReader, Seek as _};
-use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, FileExt as _};
 use std::path::Path;
 
 use crate::base::size;
@@ -15,6 +15,7 @@ use crate::store::error::StoreError;
 use crate::store::key::{Key, RESERVED_SEGMENT};
 use crate::store::kind::ObjectKind;
 use crate::store::ssh::fault::Fault;
+use crate::sys::lock;
 
 /// Objects are charged in whole blocks, so that empty ones cannot use up the disk's inodes.
 const BLOCK_BYTES: u64 = 4096;
@@ -78,15 +79,7 @@ impl Quota {
         if tmp.symlink_metadata()?.is_symlink() {
             return Err(io::Error::other("tmp is a link"));
         }
-        let mut options = OpenOptions::new();
-        options
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .mode(0o600)
-            .custom_flags(libc::O_NOFOLLOW);
-        let ledger = options.open(tmp.join(format!("quota-{}", self.host)))?;
+        let ledger = lock::open(&tmp.join(format!("quota-{}", self.host)))?;
         ledger.lock()?;
         Ok(ledger)
     }
