@@ -18,6 +18,7 @@ use crate::plan::error::PlanError;
 use crate::plan::file::model::{OnFailure, TargetKind};
 use crate::plan::forecast::{Forecast, Objective, State, Verdict};
 use crate::plan::probe::Verify;
+use crate::repo::tree::is_zero;
 use crate::restore::options::Sample;
 use crate::sys::exact_path::ExactPath;
 use crate::sys::file::{atomic_write, read_text};
@@ -223,10 +224,6 @@ pub struct Amount {
     pub fetch_bytes: u64,
     /// The number of range requests for packs.
     pub requests: u64,
-}
-
-fn is_zero(number: &u64) -> bool {
-    *number == 0
 }
 
 /// The part of one pack that is read.

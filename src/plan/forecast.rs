@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::ids::{PackName, SnapshotId};
 use crate::base::time::Timestamp;
+use crate::repo::tree::is_zero;
 use crate::restore::error::InUse;
 use crate::text::format;
 
@@ -42,10 +43,6 @@ pub struct Forecast {
     /// Databases in use whose files would be replaced, each with the snapshot; known only after building.
     #[serde(skip)]
     pub in_use: Vec<(SnapshotId, InUse)>,
-}
-
-fn is_zero(count: &u64) -> bool {
-    *count == 0
 }
 
 /// An expected time with its range.

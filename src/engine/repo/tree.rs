@@ -170,7 +170,8 @@ pub fn parse_id(text: &str) -> Option<ChunkId> {
     Some(ChunkId(bytes.try_into().ok()?))
 }
 
-pub(super) fn is_zero<T: Copy + Into<u64>>(number: &T) -> bool {
+/// For `skip_serializing_if`.
+pub fn is_zero<T: Copy + Into<u64>>(number: &T) -> bool {
     (*number).into() == 0
 }
 

@@ -109,13 +109,6 @@ pub fn cpu_seconds() -> f64 {
     time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }
 
-/// Peak resident memory of this process, if the system reports it.
-pub fn peak_memory_bytes() -> Option<u64> {
-    let status = fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
-    Some(line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()? << 10)
-}
-
 /// Raises the limit of open files for this process as far as the system allows; returns the new limit.
 pub fn raise_open_files_limit() -> u64 {
     let present = rustix::process::getrlimit(Resource::Nofile);

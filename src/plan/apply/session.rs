@@ -42,8 +42,6 @@ pub struct Session<'a> {
     path: PathBuf,
     past: Past,
     progress: Progress,
-    waited_seconds: f64,
-    warm_up_seconds: f64,
     begun: Instant,
     warnings: Vec<String>,
     _lock: Lock,
@@ -103,21 +101,9 @@ impl<'a> Session<'a> {
             began: context.clock.now(),
             ..Past::default()
         });
-        let (waited_seconds, warm_up_seconds, warnings) = (0.0, 0.0, Vec::new());
+        let warnings = Vec::new();
         let (progress, journal) = (Progress::new(past.steps.clone()), Arc::new(Mutex::new(journal)));
-        let session = Self {
-            context,
-            chosen,
-            journal,
-            path,
-            past,
-            progress,
-            waited_seconds,
-            warm_up_seconds,
-            begun,
-            warnings,
-            _lock: lock,
-        };
+        let session = Self { context, chosen, journal, path, past, progress, begun, warnings, _lock: lock };
         Ok(Opened::Session(Box::new(session)))
     }
 
@@ -253,7 +239,7 @@ impl<'a> Session<'a> {
             confirmed.push((candidate.describe(), waited_seconds));
         }
         for (disk, waited_seconds) in confirmed {
-            self.waited_seconds += waited_seconds;
+            self.past.waited_seconds += waited_seconds;
             self.note(&Line::Confirmed { disk, waited_seconds })?;
         }
         Ok(())
@@ -273,7 +259,7 @@ impl<'a> Session<'a> {
             return Err(PlanError::UnconfirmedSystem { machine: machine.to_owned() });
         }
         let waited_seconds = if is_confirmed { 0.0 } else { asked.elapsed().as_secs_f64() };
-        self.waited_seconds += waited_seconds;
+        self.past.waited_seconds += waited_seconds;
         self.note(&Line::Confirmed { disk: machine.to_owned(), waited_seconds })
     }
 
@@ -299,8 +285,9 @@ impl<'a> Session<'a> {
         let waited =
             warmth::see(self.context.indexed, open, warming, &|line| log::note(journal, clock, line))?;
         if waited {
-            self.warm_up_seconds = begun.elapsed().as_secs_f64();
-            self.note(&Line::Warm { waited_seconds: self.warm_up_seconds })?;
+            let waited_seconds = begun.elapsed().as_secs_f64();
+            self.past.warm_up_seconds += waited_seconds;
+            self.note(&Line::Warm { waited_seconds })?;
         }
         Ok(())
     }
@@ -412,8 +399,7 @@ impl<'a> Session<'a> {
     fn record(&mut self, outcome: Outcome) -> RunRecord {
         let plan = self.context.plan;
         let session = self.begun.elapsed().as_secs_f64();
-        let waited_seconds = self.past.waited_seconds + self.waited_seconds;
-        let warm_up_seconds = self.past.warm_up_seconds + self.warm_up_seconds;
+        let (waited_seconds, warm_up_seconds) = (self.past.waited_seconds, self.past.warm_up_seconds);
         let all_seconds = self.past.seconds + session;
         let machine_seconds = (all_seconds - waited_seconds - warm_up_seconds).max(0.0);
         let steps = plan.content.steps.iter().map(|step| self.step_record(step)).collect();

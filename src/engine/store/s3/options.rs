@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::base::duration;
-use crate::base::hex::percent_decode;
+use crate::base::hex::{percent_decode, percent_encode_except};
 use crate::base::limits::META_PACK_DIGIT;
 use crate::store::archive::ArchiveClass;
 use crate::store::key::Key;
@@ -233,17 +233,8 @@ impl S3Options {
 
 /// Adds an option to `url`.
 pub fn with_option(url: &str, name: &str, value: &str) -> String {
-    let mut text = format!("{url}{}{name}=", if url.contains('?') { '&' } else { '?' });
-    for byte in value.bytes() {
-        match byte {
-            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'/' | b':' => {
-                text.push(byte.into());
-            }
-            // Writing to a string cannot fail.
-            _ => drop(write!(text, "%{byte:02X}")),
-        }
-    }
-    text
+    let value = percent_encode_except(value.as_bytes(), b"-._/:");
+    format!("{url}{}{name}={value}", if url.contains('?') { '&' } else { '?' })
 }
 
 fn no_credentials(place: &str) -> String {
