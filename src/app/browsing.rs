@@ -10,8 +10,9 @@ use std::path::Path;
 use crate::app::choosing::{self, FilterArgs};
 use crate::app::console::Progress;
 use crate::app::context::Context;
-use crate::app::exit::Failure;
+use crate::app::exit::{Failure, Outcome};
 use crate::app::opening;
+use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::browse::path::SnapPath;
@@ -228,4 +229,17 @@ pub fn remember_met(context: &Context, indexed: &IndexedRepository) {
     {
         remember_damage(context, indexed, &known);
     }
+}
+
+/// How a count ends, after its result, if it has met `missing` chunks without a pack.
+pub fn counted(missing: u64, context: &Context) -> Outcome {
+    if missing == 0 {
+        return Outcome::Done;
+    }
+    let missing = format::counted(missing, "chunk is", "chunks are");
+    let failure = Failure::new(ErrorKind::Damage, format!("{missing} in no known pack"))
+        .hint("run `lifeboat check` to find out which files are affected");
+    // Returning it would print a second JSON document.
+    context.output.warn(&failure.for_people());
+    Outcome::Told(ErrorKind::Damage)
 }

@@ -371,3 +371,23 @@ fn protect_reports_the_protection_that_is_in_force() {
         "1 snapshot is protected\n"
     );
 }
+
+#[test]
+fn a_count_that_misses_chunks_ends_with_damage_also_in_json() {
+    let world = fleet();
+    let is_of_trees =
+        |pack: &PathBuf| pack.parent().unwrap().file_name().unwrap().as_encoded_bytes()[0] == b'0';
+    for object in
+        world.objects("packs").into_iter().filter(|pack| !is_of_trees(pack)).chain(world.objects("index"))
+    {
+        fs::remove_file(object).unwrap();
+    }
+    fs::remove_dir_all(world.path("cache")).unwrap();
+    expect(&world, 4, &["repair"]);
+    for command in ["stats", "growth"] {
+        assert!(expect(&world, 4, &[command]).stderr.contains("in no known pack"));
+        let document: serde_json::Value =
+            serde_json::from_str(&expect(&world, 4, &[command, "--json"]).stdout).unwrap();
+        assert!(document["missing_chunks"].as_u64().unwrap() > 0, "{document}");
+    }
+}

@@ -4,11 +4,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 use std::path::PathBuf;
 
-use crate::app::browsing::Opened;
+use crate::app::browsing::{self, Opened};
 use crate::app::choosing::{FilterArgs, path_of};
 use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
+use crate::app::exit::{CommandResult, Failure};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::browse::growth::{Added, growth};
@@ -87,14 +86,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     } else {
         print(context, &chosen, total, &rows)?;
     }
-    match found.missing_chunks {
-        0 => Ok(Outcome::Done),
-        missing => {
-            let missing = format::counted(missing, "chunk is", "chunks are");
-            Err(Failure::new(ErrorKind::Damage, format!("{missing} in no known pack"))
-                .hint("run `lifeboat check` to find out which files are affected"))
-        }
-    }
+    Ok(browsing::counted(found.missing_chunks, context))
 }
 
 fn chosen(args: &Args, opened: &Opened<'_>) -> Result<Vec<Snapshot>, Failure> {

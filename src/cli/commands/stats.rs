@@ -1,9 +1,8 @@
 //! `lifeboat stats`: shows sizes and deduplication savings.
-use crate::app::browsing::Opened;
+use crate::app::browsing::{self, Opened};
 use crate::app::choosing::{FilterArgs, path_of};
 use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
+use crate::app::exit::CommandResult;
 use crate::base::role::Role;
 use crate::browse::stats;
 use crate::repo::snapshot::choose::name::SnapshotName;
@@ -37,7 +36,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let counted = stats::stats(&opened.reading()?, &chosen, &path_of(None)?)?;
     opened.finish_past(&counted.unreadable);
     if context.output.json {
-        return context.output.document(&counted);
+        context.output.document(&counted)?;
+        return Ok(browsing::counted(counted.missing_chunks, context));
     }
     let mut table = Table::of("WHAT  #COUNT  #SIZE");
     let repository = &counted.repository;
@@ -64,12 +64,5 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         counted.compression_ratio,
         if counted.is_estimate { " (estimated from a sample)" } else { "" },
     ))?;
-    match counted.missing_chunks {
-        0 => Ok(Outcome::Done),
-        missing => {
-            let missing = format::counted(missing, "chunk is", "chunks are");
-            Err(Failure::new(ErrorKind::Damage, format!("{missing} in no known pack"))
-                .hint("run `lifeboat check` to find out which files are affected"))
-        }
-    }
+    Ok(browsing::counted(counted.missing_chunks, context))
 }
