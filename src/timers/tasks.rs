@@ -18,7 +18,7 @@ use crate::settings::fleet::FleetSettings;
 use crate::settings::model::{Job, JobSettings};
 use crate::settings::repository::RepositorySettings;
 use crate::settings::retention::RetentionSettings;
-use crate::store::directory_of;
+use crate::store::{directory_of, place};
 use crate::timers::settled;
 
 /// All scheduled tasks, backups first.
@@ -123,7 +123,8 @@ fn upkeep(
         let age = read.map(|all| words(&format!("--max-age {}", spell(all / 2)))).unwrap_or_default();
         found.push(("check", [words("check --mend"), age].concat(), within(every, 5, 10)));
     }
-    if repository.s3.fold(&repository.url).contains("lock=") {
+    let mut urls = repository.replica.iter().map(|replica| &replica.url).chain([&repository.url]);
+    if urls.any(|url| place::bucket_options(url).any(|(name, _)| name == "lock")) {
         found.push(("lock", words("lock extend"), "daily 06:30".into()));
     }
     if let Some(every) = least(|wanted| wanted.drill_every) {

@@ -601,6 +601,26 @@ fn a_maintainer_without_retention_hosts_raises_an_alarm() {
 }
 
 #[test]
+fn locks_are_renewed_whichever_store_has_them() {
+    let world = scheduled();
+    let (plain, locking) = ("s3://bucket/plain", "s3://bucket/locked?lock=compliance&lock-for=30d");
+    let table = "[repository.main.s3]\nlock = 'compliance'\nlock_for = '30d'\n";
+    for (first, replica, more, is_renewed) in [
+        ("repo", plain, "", false),
+        ("repo", locking, "", true),
+        (locking, "repo", "", true),
+        (plain, "repo", table, true),
+    ] {
+        let stores = format!("[[repository.main.replica]]\nname = 'second'\nurl = '{replica}'\n{more}");
+        let text = CONFIGURATION.replace("'repo'", &format!("'{first}'")) + &stores;
+        fs::write(world.path("lifeboat.toml"), text).unwrap();
+        let listed = run(&world, &["schedule", "list", "--dir", "units", "--with", "systemd"]);
+        assert!(listed.stdout.contains("backup"), "{listed:?}");
+        assert_eq!(listed.stdout.contains("lock extend"), is_renewed, "{first} {replica}: {listed:?}");
+    }
+}
+
+#[test]
 fn an_invalid_configuration_raises_an_alarm_that_ends_when_it_is_fixed() {
     let (world, hook) = (scheduled(), Hook::start());
     let (file, text) = (world.path("lifeboat.toml"), telling(&world, &hook));
