@@ -110,8 +110,8 @@ impl Dialogue {
             self.buffer.drain(..self.at);
             self.at = 0;
             searched = self.buffer.len();
-            self.buffer.resize(searched + READ_BYTES, 0);
             self.wait_for_output()?;
+            self.buffer.resize(searched + READ_BYTES, 0);
             let read = self.stdout.read(&mut self.buffer[searched..]);
             self.buffer.truncate(searched + *read.as_ref().unwrap_or(&0));
             if read? == 0 {
@@ -313,6 +313,7 @@ mod tests {
         let interrupt = Interrupt::default();
         let mut dialogue = Dialogue::listen(&Invocation::shell("sleep 1000"), &interrupt).unwrap();
         interrupt.set();
+        assert!(dialogue.line().is_err());
         assert!(dialogue.read(&mut [0; 10]).is_err());
     }
 
