@@ -64,6 +64,21 @@ pub fn finish(mut command: Command) -> Run {
     }
 }
 
+/// Runs a command that captures this machine, without the loop devices and networks that other tests add and remove.
+pub fn finish_undisturbed(command: &Command) -> Run {
+    let script = r#"mount -t tmpfs none /usr/local/sbin
+        printf '#!/bin/sh\n/bin/lsblk --exclude 1,7 "$@"' > /usr/local/sbin/lsblk
+        printf '#!/bin/sh\n/sbin/blkid "$@" $(lsblk -lnpo NAME)' > /usr/local/sbin/blkid
+        chmod 755 /usr/local/sbin/*
+        exec "$@""#;
+    let mut inside = Command::new("unshare");
+    inside.args(["--mount", "--net", "sh", "-ec", script, "sh"]);
+    inside.arg(command.get_program()).args(command.get_args()).stdin(Stdio::null());
+    inside.env_clear().envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    inside.current_dir(command.get_current_dir().unwrap());
+    finish(inside)
+}
+
 thread_local! {
     static LACKS_SIDE_FILES: Cell<bool> = const { Cell::new(false) };
 }

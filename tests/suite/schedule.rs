@@ -12,7 +12,7 @@ use lifeboat::sys::clock::SystemClock;
 
 use crate::notify::{Hook, tool};
 use crate::plan_runs::can_confine;
-use crate::program::{Run, Sandbox, finish};
+use crate::program::{Run, Sandbox, finish, finish_undisturbed};
 use crate::servers::{are_there, succeed};
 use crate::world::{World, make_sample, noise};
 
@@ -149,7 +149,7 @@ fn values(unit: &str, key: &str) -> Vec<String> {
 #[test]
 #[ignore = "system"]
 fn a_backup_with_the_rights_of_each_unit_finds_the_same_files_as_one_without_limits() {
-    if !can_confine() || !are_there(&["setpriv", "findmnt"]) {
+    if !can_confine() || !are_there(&["setpriv", "findmnt", "lsblk"]) {
         return;
     }
     for rights in ["", "system = true\n"] {
@@ -182,9 +182,10 @@ fn a_backup_with_the_rights_of_each_unit_finds_the_same_files_as_one_without_lim
         let mut command = Command::new("unshare");
         command.args(["--mount", "sh", "-c", &confined]).arg(plain.get_program()).current_dir(world.path(""));
         command.env_clear().envs(plain.get_envs().filter_map(|(name, value)| Some((name, value?))));
-        let run = finish(command);
-        assert_eq!(run.status, Some(0), "{run:?}");
-        assert_eq!(self::run(&world, &["backup", "home", "--force"]).status, Some(0));
+        for command in [command, self::command(&world, &["backup", "home", "--force"])] {
+            let run = finish_undisturbed(&command);
+            assert_eq!(run.status, Some(0), "{run:?}");
+        }
         let files = self::run(&world, &["diff", "latest~1", "latest"]);
         let is_state = |line: &str| line.starts_with("M  /.lifeboat/system/") && !rights.is_empty();
         assert!(files.status == Some(0) && files.stdout.lines().all(is_state), "{files:?}");

@@ -7,7 +7,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::program::Sandbox;
-use crate::program::finish;
+use crate::program::{finish, finish_undisturbed};
 use crate::world::{World, files_below};
 
 /// Secrets of the directory that `make_root` makes.
@@ -42,14 +42,14 @@ fn section_outcome<'a>(state: &'a Value, name: &str) -> &'a str {
 #[test]
 #[ignore = "system"]
 fn a_backup_with_system_carries_a_state_that_is_shown_without_secrets() {
-    if !crate::skip::are_there(&["lsblk"]) {
+    if !crate::skip::can_confine() || !crate::skip::are_there(&["lsblk"]) {
         return;
     }
     let world = World::new();
     fs::create_dir(world.path("data")).unwrap();
     fs::write(world.path("data/file"), "x").unwrap();
     let data = world.path("data");
-    let run = world.run(&["backup", data.to_str().unwrap(), "--system"]);
+    let run = finish_undisturbed(&world.command(&["backup", data.to_str().unwrap(), "--system"]));
     assert_eq!(run.status, Some(0), "{run:?}");
     let record = world.json(&["snapshots", "--json"]);
     let attached = &record["snapshots"][0]["attachments"][0];
@@ -80,11 +80,11 @@ fn a_backup_with_system_carries_a_state_that_is_shown_without_secrets() {
 #[test]
 #[ignore = "system"]
 fn the_system_alone_is_a_backup() {
-    if !crate::skip::are_there(&["lsblk"]) {
+    if !crate::skip::can_confine() || !crate::skip::are_there(&["lsblk"]) {
         return;
     }
     let world = World::new();
-    let run = world.run(&["backup", "--system"]);
+    let run = finish_undisturbed(&world.command(&["backup", "--system"]));
     assert_eq!(run.status, Some(0), "{run:?}");
     let config = world.path("lifeboat.toml");
     fs::write(
@@ -93,7 +93,7 @@ fn the_system_alone_is_a_backup() {
     )
     .unwrap();
     fs::set_permissions(&config, fs::Permissions::from_mode(0o600)).unwrap();
-    let run = world.run(&["backup", "state", "--config", config.to_str().unwrap()]);
+    let run = finish_undisturbed(&world.command(&["backup", "state", "--config", config.to_str().unwrap()]));
     assert_eq!(run.status, Some(0), "{run:?}");
     // What changes by itself between the two is no more than a remark.
     let record = world.json(&["snapshots", "--json"]);
@@ -109,7 +109,7 @@ fn the_system_alone_is_a_backup() {
 #[test]
 #[ignore = "system"]
 fn a_job_captures_the_system_where_it_says_so() {
-    if !crate::skip::are_there(&["lsblk"]) {
+    if !crate::skip::can_confine() || !crate::skip::are_there(&["lsblk"]) {
         return;
     }
     let world = World::new();
@@ -127,7 +127,7 @@ fn a_job_captures_the_system_where_it_says_so() {
     fs::set_permissions(&config, fs::Permissions::from_mode(0o600)).unwrap();
     let config = config.to_str().unwrap();
     for (job, count) in [("whole", 1), ("plain", 0)] {
-        let run = world.run(&["backup", job, "--config", config]);
+        let run = finish_undisturbed(&world.command(&["backup", job, "--config", config]));
         assert_eq!(run.status, Some(0), "{run:?}");
         let record = world.json(&["snapshots", "--json"]);
         let newest = record["snapshots"].as_array().unwrap().last().unwrap();
