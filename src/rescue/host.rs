@@ -298,19 +298,27 @@ fn spared(
     let bases = parts.iter().flat_map(|(_, part)| &part.attachments).filter(|dump| has_window(dump));
     let clusters: Vec<&Path> = bases.filter_map(resident::directory).map(Path::new).collect();
     spared.extend(clusters.iter().map(|directory| format!("{}/*", literal_pattern(directory))));
+    let reading = reading(context.indexed, context.interrupt);
     for (_, part) in parts {
-        for directory in servers::directories(&reading(context.indexed, context.interrupt), part)? {
-            if clusters.contains(&directory.as_path())
-                || parts.iter().any(|(_, other)| is_dumped(other, &directory))
-            {
-                continue;
-            }
-            let why = "these are a database server's own files, and there is no dump of them: stop the \
-                server, restore them, and start it again";
-            let finding = Finding::of_path(Verdict::Partial, &directory, why).because(Problem::ServerFiles);
+        let mut report = |directory: &Path, what: &str| {
+            let why = format!("{what}: stop the server, restore them, and start it again");
+            let finding = Finding::of_path(Verdict::Partial, directory, why).because(Problem::ServerFiles);
             let finding = Finding { check: SERVER_FILES.into(), ..finding };
             jobs.iter_mut().filter(|job| job.uses(part.id)).for_each(|job| job.add(finding.clone()));
-            spared.push(literal_pattern(&directory));
+        };
+        for directory in servers::directories(&reading, part)? {
+            let is_dumped = parts.iter().any(|(_, other)| is_dumped(other, &directory));
+            if !is_dumped && !clusters.contains(&directory.as_path()) {
+                report(&directory, "these are a database server's own files, and there is no dump of them");
+                spared.push(literal_pattern(&directory));
+            }
+        }
+        let earlier = parts.iter().filter(|(_, other)| other.job == part.job && other.time < part.time);
+        let dumps = earlier.flat_map(|(_, other)| &other.attachments).filter(|dump| !has_window(dump));
+        for directory in BTreeSet::from_iter(dumps.filter_map(resident::directory).map(Path::new)) {
+            if servers::was_stopped(&reading, part, directory)? {
+                report(directory, "these files of a stopped database server are newer than its last dump");
+            }
         }
     }
     spared.extend(parts.iter().flat_map(|(_, part)| torn(part)));

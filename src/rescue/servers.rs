@@ -12,6 +12,7 @@ use crate::browse::reading::{Reading, root_of};
 use crate::browse::walk::look_up;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::EntryKind;
+use crate::repo::tree::live_servers::Family;
 use crate::sys::exact_path::{bytes_of, path_of};
 
 /// Usual locations of data directories, as (base path, depth below it).
@@ -37,6 +38,13 @@ pub fn directories(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<Vec<Pat
         }
     }
     Ok(found)
+}
+
+/// Whether `snapshot` has the data of a server in `dir`, from a time at which it did not run.
+pub fn was_stopped(reading: &Reading<'_>, snapshot: &Snapshot, dir: &Path) -> Result<bool, BrowseError> {
+    let entries = inside(reading, snapshot, dir)?;
+    let has = |name: &[u8]| entries.iter().any(|(path, _)| path.ends_with(path_of(name)));
+    Ok(Family::stored_in(has).is_some() && Family::running_in(|name| has(name).then_some(1)).is_none())
 }
 
 /// The path and kind of each entry in `dir`, or of `dir` itself if it is a file; empty if it does not exist.

@@ -36,10 +36,14 @@ change() {
 write_once() { get / >/dev/null; }
 before_loss() { typed 'lifeboat ls latest:/.lifeboat/databases/sqlite'; }
 
-# A server is given up. The rest is still saved, and `setup` says what to delete.
+# A server is given up. The rest is still saved, its last dump stays, and `setup` says what to delete.
 after_resuming() {
   on 'systemctl stop mariadb.socket mariadb; lifeboat backup files && exit 1 || test $? = 3
     { lifeboat setup --yes 2>&1 || test $? = 3; } | grep "where none runs"; systemctl start mariadb'
+  typed 'lifeboat forget --keep-last 1 --dry-run'
+  grep 'the newest complete one' "$work/output"
+  on 'lifeboat rescue --target / --dry-run 2>&1 || :' | tee "$work/output"
+  tr -s ' \n' ' ' <"$work/output" | grep -q 'newer than its last dump'
   typed 'lifeboat backup files'
 }
 
