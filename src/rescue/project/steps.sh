@@ -99,8 +99,8 @@ give_back() {
   find "$directory" -xdev "$@" -user "$uid" \( -group "$gid" -exec chown -h "$user:$group" {} + -o -exec chown -h "$user" {} + \)
 }
 
-# retire FILE: compose no longer finds it under its new name.
-retire() { [ ! -e "$1" ] || mv -- "$1" "$1.replaced"; }
+# retire FILE: compose no longer finds it under its new name. One that was retired earlier makes room.
+retire() { [ ! -e "$1" ] || { retire "$1.replaced" && mv -- "$1" "$1.replaced"; }; }
 
 is_podman() { "$runtime" version 2> /dev/null | grep -qi podman && command -v podman > /dev/null; }
 

@@ -71,6 +71,8 @@ test "$(seen)" = 'new+ old old new+ new+ new+ new+ new+ '
   docker-compose -p stage -f stage.yml up -d &&
   echo 'services: {web: {environment: [BAD=1]}}' > compose.override.yml && docker-compose up -d)
 change
+echo earlier > $home/shop/compose.override.yml.replaced
 rescue 0 shop --replace
+grep -qx earlier $home/shop/compose.override.yml.replaced.replaced
 test "$(seen)" = 'new+ new+ new+ new+ old new+ new+ new+ '
 test -e $home/shop/compose.override.yml.replaced -a ! -e $home/shop/compose.override.yml
