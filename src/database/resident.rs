@@ -14,6 +14,9 @@ use crate::system::action::task::{DumpTask, Task};
 use crate::system::action::{Action, CommandLine, Stage, Stdin};
 use crate::text::escape;
 
+/// What a data directory may hold besides data.
+const SETTINGS: [&str; 5] = ["*.conf", "conf.d", "*.crt", "*.key", "*.pem"];
+
 const BARE: &str = include_str!("resident/bare.sh");
 const BEGIN: &str = include_str!("resident/begin.sh");
 const STOP: &str = include_str!("resident/stop.sh");
@@ -42,7 +45,7 @@ pub fn torn(dump: &Attachment) -> Vec<String> {
 
 /// The patterns for all but the settings in the data directory that the pattern `data` names.
 pub fn unusable_files(data: &str) -> Vec<String> {
-    let kept = ["*.conf", "conf.d", "*.crt", "*.key", "*.pem"].map(|pattern| format!("!{data}/{pattern}"));
+    let kept = SETTINGS.map(|pattern| format!("!{data}/{pattern}"));
     [format!("{data}/*")].into_iter().chain(kept).collect()
 }
 
@@ -96,7 +99,8 @@ impl<'a> Resident<'a> {
     pub fn creating(&self) -> Vec<String> {
         let (place, version) = (self.place(), self.dump.version.as_deref().unwrap_or_default());
         let Revival { script, words, signal, .. } = self.daemon.revival(self.dump, &place);
-        let bare = vec![self.daemon.usual().unit, self.data, STOP, signal];
+        let settings = SETTINGS.map(|name| format!("! -name {name}")).join(" ");
+        let bare = vec![self.daemon.usual().unit, self.data, STOP, signal, &settings];
         let words = [bare, vec![self.data, &place, self.detail("bin_dir"), version], words].concat();
         self.script(&[BARE, BEGIN, script], &words).argv
     }

@@ -3,10 +3,10 @@
 # still run on its package's directory, and has the script $3 end the server in the end, by the signal $4.
 unit=$1 stop=$3 signal=$4
 [ -d "$2" ] || exit 0
-others=$(find "$2/" -mindepth 1 -maxdepth 1 ! -name '*.conf' ! -name conf.d ! -name '*.crt' ! -name '*.key' ! -name '*.pem' \
-  ! -name lost+found ! -name .lifeboat-new) || exit 1
+# shellcheck disable=SC2086 # $5 has the tests of `find` that pass over settings.
+others=$(set -f && find "$2/" -mindepth 1 -maxdepth 1 $5 ! -name lost+found ! -name .lifeboat-new) || exit 1
 [ -z "$others" ] || exit 0
 service "$unit" stop || :
-shift 4
+shift 5
 place=$2
 trap 'sh -c "$stop" sh "$place" "$signal"' EXIT

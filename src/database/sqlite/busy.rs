@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::database::sqlite::uri;
+use crate::repo::tree::sqlite::is_sqlite;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::holders::{holders, identity, service};
 
@@ -36,10 +36,7 @@ fn is_busy(path: &Path) -> bool {
             .and_then(|found| found.modified())
             .is_ok_and(|time| time.elapsed().unwrap_or_default() < QUIET)
     };
-    let mut head = [0; 15];
-    ["", "-wal"].iter().any(is_recent)
-        && fs::File::open(path).and_then(|mut file| file.read_exact(&mut head)).is_ok()
-        && head == *b"SQLite format 3"
+    ["", "-wal"].iter().any(is_recent) && is_sqlite(path)
 }
 
 /// Fails with the reason unless `sqlite3` can read the file beside its service.

@@ -19,6 +19,15 @@ use crate::sys::habits;
 /// The largest file that is kept in memory if it cannot be copied.
 const MEMORY_MAX_BYTES: u64 = 512 << 20;
 
+/// Whether `file` is a regular one whose first bytes are `mark`.
+pub fn begins_with(file: &Path, mark: &[u8]) -> bool {
+    let mut start = vec![0; mark.len()];
+    // Opening a pipe would wait for a writer.
+    file.is_file()
+        && File::open(file).and_then(|mut file| file.read_exact(&mut start)).is_ok()
+        && start == mark
+}
+
 /// Replaces `path` with these bytes (mode 0600). A crash leaves either the old or the new file.
 pub fn atomic_write(path: &Path, bytes: &[u8]) -> SysResult<()> {
     atomic_write_with(path, |file| file.write_all(bytes))

@@ -5,10 +5,10 @@
 use std::collections::{BTreeSet, HashSet};
 use std::ffi::OsStr;
 use std::fs;
-use std::io::Read as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::repo::tree::sqlite::is_sqlite;
 use crate::sys::holders::{Holder, holders, identity, service};
 use crate::system::container::record::Record;
 use crate::system::model::containers::Container;
@@ -90,13 +90,10 @@ impl<'c> Processes<'c> {
 /// Whether the file that `process` has open as `number` is a database's. Nearly all engines lock theirs; PostgreSQL does
 /// not, and SQLite only while it is busy.
 fn is_database(process: &Path, number: &OsStr) -> bool {
-    let (file, mut head) = (process.join("fd").join(number), [0; 15]);
+    let file = process.join("fd").join(number);
     let state = fs::read_to_string(process.join("fdinfo").join(number)).unwrap_or_default();
     file.is_file()
-        && (state.contains("\nlock:")
-            || process.join("cwd/PG_VERSION").exists()
-            || fs::File::open(file).and_then(|mut file| file.read_exact(&mut head)).is_ok()
-                && head == *b"SQLite format 3")
+        && (state.contains("\nlock:") || process.join("cwd/PG_VERSION").exists() || is_sqlite(&file))
 }
 
 /// The inode in a line of `maps`, if that is a shared and writable mapping of a file.

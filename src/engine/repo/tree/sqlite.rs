@@ -5,6 +5,7 @@ use std::path::Path;
 
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::engine::Engine;
+use crate::sys::file::begins_with;
 
 /// The key in a dump's details for those of its database's files that changed while the backup read them.
 const TORN: &str = "torn_files";
@@ -14,6 +15,11 @@ pub const LOGS: [(&str, &[u8]); 2] =
     [("-journal", b"\xd9\xd5\x05\xf9\x20\xa1\x63\xd7"), ("-wal", b"\x37\x7f\x06")];
 /// Size of a log's header. A log no longer than this holds no changes.
 pub const LOG_HEADER_BYTES: u64 = 32;
+
+/// Whether `file` has the header of a SQLite database.
+pub fn is_sqlite(file: &Path) -> bool {
+    begins_with(file, b"SQLite format 3\0")
+}
 
 /// The database to which a log with this path belongs.
 pub fn main_of(log: &[u8]) -> Option<&[u8]> {

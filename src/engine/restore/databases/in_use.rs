@@ -10,16 +10,17 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsStr;
-use std::fs::{self, File};
-use std::io::Read as _;
+use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::repo::tree::sqlite::is_sqlite;
 use crate::restore::databases::old_logs;
 use crate::restore::error::InUse;
 use crate::restore::plan::RestorePlan;
 use crate::sys::error::show_path;
 use crate::sys::exact_path::{bytes_of, path_of};
+use crate::sys::file::begins_with;
 use crate::sys::holders::{Holder, Identity, data_elsewhere, holders, identity, service};
 
 /// Servers whose working directory contains their data, and nothing else.
@@ -31,8 +32,6 @@ const DUMPS: [&str; 2] = [".rdb", ".aof"];
 const LANDMARKS: [&str; 4] = ["PG_VERSION", "ibdata1", "mysql.ibd", "aria_log_control"];
 /// Name fragments of files that are safe to change while the server runs.
 const HARMLESS: [&str; 7] = [".log", ".err", ".conf", ".cnf", ".pem", ".crt", ".key"];
-/// Magic bytes of a SQLite database.
-const SQLITE: &[u8] = b"SQLite format 3\0";
 /// Magic bytes of a Redis dump, and of one of Valkey since version 9.
 const REDIS: [&[u8]; 2] = [b"REDIS", b"VALKEY"];
 /// Suffixes of a SQLite database's companion files.
@@ -195,7 +194,7 @@ impl<'a> Search<'a> {
             return Some((path.to_vec(), server));
         }
         let main = BESIDE_SQLITE.iter().find_map(|end| path.strip_suffix(end.as_bytes())).unwrap_or(path);
-        if !begins_with(&self.real(main), SQLITE) {
+        if !is_sqlite(&self.real(main)) {
             return None;
         }
         let open = self.open.get_or_init(|| open_files(self.holders.iter()));
@@ -205,15 +204,7 @@ impl<'a> Search<'a> {
 
 /// Whether the file is a SQLite database or a Redis dump.
 pub fn is_database(file: &Path) -> bool {
-    begins_with(file, SQLITE) || REDIS.iter().any(|magic| begins_with(file, magic))
-}
-
-fn begins_with(file: &Path, mark: &[u8]) -> bool {
-    let mut start = vec![0; mark.len()];
-    // Opening a pipe would wait for a writer.
-    file.is_file()
-        && File::open(file).and_then(|mut file| file.read_exact(&mut start)).is_ok()
-        && start == mark
+    is_sqlite(file) || REDIS.iter().any(|magic| begins_with(file, magic))
 }
 
 fn is_in(programs: &[&str], holder: &Holder) -> bool {
