@@ -18,7 +18,7 @@ start() {
     mount -t tmpfs none /run
     echo '{}' > daemon.json
     PATH=$TOOLS/usr/bin:$TOOLS/usr/sbin:$PATH dockerd --config-file daemon.json --host "$DOCKER_HOST" --data-root "$store" \
-      --storage-driver vfs --iptables=false --ip-forward=false --bridge=none --userland-proxy=false --oom-score-adjust 0 \
+      --storage-driver overlay2 --iptables=false --ip-forward=false --bridge=none --userland-proxy=false --oom-score-adjust 0 \
       --default-ulimit nofile=1024 --default-ulimit nproc=1024 > daemon.log 2>&1 &
   else
     printf '%s\n' '[containers]' 'default_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]' 'netns = "none"' '[engine]' \

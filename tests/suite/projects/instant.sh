@@ -8,7 +8,7 @@ sql() { psql -XAtq -h /run/postgresql -U clerk -d postgres -c "$1"; }
 until sql 'CREATE TABLE IF NOT EXISTS turn AS SELECT 0 AS n'; do sleep 0.2; done
 row=$(sql 'TABLE turn') file=$(ls /files | sort -n | tail -n 1)
 [ $((row - ${file:-0})) = 0 ] || [ $((row - ${file:-0})) = 1 ] || { echo "row $row, file $file"; exit 1; }
-while n=$(sql "UPDATE turn SET n = ${file:-0} + 1 RETURNING n"); do : > "/files/$n"; rm -f "/files/$file"; file=$n; done
+while n=$(sql "UPDATE turn SET n = ${file:-0} + 1 RETURNING n"); do : > "/files/$n"; rm -f "/files/$file"; file=$n; sleep 0.05; done
 END
 cat > shop/compose.yml <<END
 services:
