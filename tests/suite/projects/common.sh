@@ -1,7 +1,10 @@
 # shellcheck shell=sh disable=SC2154,SC2034
 # What the cases of this folder share; tests/support/compose.sh comes before it.
-export LIFEBOAT_CONFIG="$PWD/lifeboat.toml"
+export LIFEBOAT_CONFIG="$PWD/lifeboat.toml" SERVERS=postgres
 top=$PWD
+# Every backup would ask this machine's own podman, and podman would search the lists of all packages.
+[ "$RUNTIME" != docker ] || ln -s /bin/false bin/podman
+mount -t tmpfs none /var/lib/dpkg/info
 
 # soon COMMAND…
 soon() {

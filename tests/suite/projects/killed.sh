@@ -15,6 +15,7 @@ services:
     container_name: checked
     healthcheck: {test: [CMD, id], interval: 3s, retries: 100}
 END
+export SERVERS=''
 start old
 up --wait
 health() { "$runtime" inspect --format '{{.State.Health.Status}}' checked; }

@@ -2,6 +2,7 @@
 # A project appears after setup. It publishes a port, and has the runtime's socket.
 mkdir srv
 echo text > srv/file
+export SERVERS=''
 start old
 set_up srv
 ends 0 "$LB" status

@@ -2,6 +2,7 @@
 # Three projects lie in one another: one in a home directory, and two below it. Going back with one costs the others nothing.
 cp "$LB" bin/lifeboat
 LB=$top/bin/lifeboat
+export SERVERS=''
 start old
 mkdir -p homes/anna/media homes/anna/state homes/anna/shop/data homes/anna/shop/blog/data
 mount --bind homes /home
