@@ -88,6 +88,13 @@ impl Output {
         self.console.say(line);
     }
 
+    /// Prints a note if `--verbose` was given.
+    pub fn detail(&self, text: &str) {
+        if self.verbose > 0 {
+            self.note(text);
+        }
+    }
+
     /// Prints a note to standard error, unless `--quiet` was given.
     pub fn note(&self, text: &str) {
         if !self.quiet {

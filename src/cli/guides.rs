@@ -24,7 +24,7 @@ macro_rules! guides {
 
 /// Every guide, by group.
 pub const GUIDES: &[Guide] = guides! {
-    "Set up": "installing", "migrating", "scheduling", "notifications", "kits", "keys", "fleet", "databases",
+    "Set up": "installing", "migrating", "scheduling", "notifications", "alarms", "kits", "keys", "fleet", "databases",
         "postgres", "mysql", "sqlite", "redis", "containers", "disks";
     "Run": "monitoring", "retention", "checks", "parity", "copies", "drills", "memory", "large";
     "Recover": "disaster", "browsing", "versions", "mounting", "point-in-time", "rebuild", "plans", "runbooks";

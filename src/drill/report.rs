@@ -87,6 +87,27 @@ fn not_compared(all: &[Rehearsal]) -> String {
     seen.join("; ")
 }
 
+/// The verdict of a drill, and what somebody has to act on.
+pub fn brief(drill: &Drill) -> Report {
+    let mut report = Report::new(format!("Recovery drill {}: {}", drill.id, drill.result.word()));
+    report.more(Body::Text(drill.summary.clone()));
+    let passed = drill.rehearsals.iter().filter(|one| one.verdict() == Verdict::Passed);
+    let passed: Vec<String> =
+        passed.map(|one| format!("{} in {}", one.name, format::seconds(one.rto_seconds))).collect();
+    if !passed.is_empty() {
+        report.more(Body::Text(format!("Passed: {}.", passed.join(", "))));
+    }
+    if drill.result != Verdict::Passed {
+        findings(drill, &mut report);
+        drill.rehearsals.iter().for_each(|one| boot(one, &mut report));
+    }
+    let left = drill.left.iter().map(|what| format!("LEFT: {what}"));
+    report.more(Body::Lines(
+        left.chain([format!("The whole report: lifeboat drill report {}", drill.id)]).collect(),
+    ));
+    report
+}
+
 /// Builds the report. `signature` says who signed the record and where it is stored.
 pub fn report(drill: &Drill, signature: &str) -> Report {
     let kind = if drill.is_rescue { "Rescue" } else { "Recovery drill" };

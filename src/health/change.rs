@@ -1,36 +1,31 @@
-//! Detects backups with unusually many changes, which may indicate ransomware or an unmounted source disk.
-//! The backup is kept and marked, but someone should check it before old snapshots are forgotten.
+//! Judges whether a backup has found contents destroyed, as by ransomware or a wrong `rm`. Change alone is no harm.
 //!
-//! Data that is only added is never suspicious by its size: encrypting files replaces them.
+//! The backup is kept and marked. Only a person can say whether the loss was meant, so it stays a problem, and the last
+//! snapshot before it stays, until somebody acknowledges it.
 
-use crate::health::record::{Day, Figures, Record};
-use crate::repo::snapshot::{Statistics, Suspicion};
+mod compare;
+mod names;
+pub mod trail;
+
+use std::collections::BTreeMap;
+
+use crate::backup::prepare::Catalogues;
+use crate::health::change::compare::{Amount, Area, Comparison};
+use crate::health::record::{Figures, Record};
+use crate::repo::snapshot::{Snapshot, Statistics, Suspicion};
+use crate::sys::error::show_path;
 use crate::text::format;
 
-/// Fewer changed files than this are never suspicious.
-const CHANGED_MIN: u64 = 100;
-/// Nor are fewer replaced bytes than this, unless they stop compressing.
-const REPLACED_MIN_BYTES: u64 = 4 << 20;
-/// Minimum percentage of changed files, or of replaced bytes, for a backup to be suspicious.
-const CHANGED_PERCENT: u64 = 25;
-/// The changes must also exceed this multiple of the usual ones.
-const CHANGED_TIMES: u64 = 5;
-/// Days of history used to compute the usual figures.
-const USUAL_DAYS: usize = 30;
-/// Minimum file count for shrinkage to be suspicious: smaller sources often halve.
-const FILES_MIN: u64 = 10;
 /// With fewer new bytes, headers and padding say more about the stored size than the contents do.
 const COMPRESSED_MIN_BYTES: u64 = 512 << 10;
-/// Contents that used to be stored in at most the first percentage of their length now take the second.
-const STORED_PERCENT: (u64, u64) = (70, 95);
-/// The percentage of the source that such contents must have replaced.
-const INCOMPRESSIBLE_PERCENT: u64 = 5;
+/// People encrypt a few files themselves. So many in one backup are an alarm, and twice as many in recent ones.
+const ENCRYPTED_MIN: u64 = 10;
+/// From this size on, a few files matter too.
+const LARGE_BYTES: u64 = 4 << 20;
+/// A smaller dump has little more than its schema.
+const DUMP_MIN_BYTES: u64 = 64 << 10;
 
-/// Files that change behind their old size and time are suspicious from this many on, if they are this
-/// percentage of all. A database may do that to a file through `mmap`, and a build with fixed times to a few.
-const DISGUISED: [(u64, u64); 2] = [(2, 20), (CHANGED_MIN, 5)];
-
-/// The figures of a backup that the next ones are compared with. `before` has the job's earlier backups.
+/// How much a backup has found changed, for the monitors. `before` has the job's earlier backups.
 pub fn measure(before: Option<&Record>, counts: &Statistics) -> Figures {
     let changed = counts.files_new + counts.files_changed;
     let bytes_before = before.and_then(|before| before.done.as_ref()?.figures.source_bytes);
@@ -51,91 +46,94 @@ pub fn measure(before: Option<&Record>, counts: &Statistics) -> Figures {
     }
 }
 
-/// How a backup is suspicious, if it is, with a sentence that gives the figures.
-pub fn suspicion(before: &Record, counts: &Statistics) -> Option<(Suspicion, String)> {
-    let (last, now) = (&before.done.as_ref()?.figures, measure(Some(before), counts));
-    let found = |sign: Suspicion, text: Option<String>| Some((sign, text?));
-    found(Suspicion::Shrunk, shrunk(last, &now))
-        .or_else(|| found(Suspicion::ManyFiles, many_files(before, &now)))
-        .or_else(|| found(Suspicion::Incompressible, incompressible(before, &now, counts.new_bytes)))
-        .or_else(|| found(Suspicion::ManyBytes, many_bytes(before, &now)))
-        .or_else(|| found(Suspicion::Disguised, disguised(before, &now)))
-}
+/// The sign of a loss, with a sentence that gives the figures.
+type Loss = (Suspicion, String);
 
-fn files(count: u64) -> String {
-    format::counted(count, "file", "files")
-}
-
-fn shrunk(last: &Figures, now: &Figures) -> Option<String> {
-    let (count, bytes) = (now.source_files?, now.source_bytes?);
-    let (count_before, bytes_before) = (last.source_files?, last.source_bytes?);
-    if count == 0 && count_before > 0 {
-        return Some(format!("the source is empty; before, it had {}", files(count_before)));
+/// The loss among the files of `snapshot`, if any, and how many have turned into noise. `earlier` have done so in recent
+/// backups without an alarm, and `spoiled` with one.
+fn of_files(
+    snapshot: &Snapshot,
+    catalogues: Catalogues<'_>,
+    (earlier, spoiled): (u64, u64),
+) -> (Option<Loss>, u64) {
+    let mut comparison = Comparison::of(snapshot, catalogues);
+    let areas = comparison.areas();
+    let (all, has_shrunk) = (whole(&areas), areas.iter().any(|area| area.deleted.files > area.added.files));
+    if all.encrypted.files + all.overwritten.files == 0 && !has_shrunk {
+        return (None, 0);
     }
-    let has_lost_bytes = bytes < bytes_before / 2;
-    let is_shrunk = count_before >= FILES_MIN && (count < count_before / 2 || has_lost_bytes)
-        || has_lost_bytes && count < count_before && bytes_before - bytes >= REPLACED_MIN_BYTES;
-    is_shrunk.then(|| {
-        let (size, size_before) = (format::size(bytes), format::size(bytes_before));
-        format!("the source shrank to {} ({size}) from {} ({size_before})", files(count), files(count_before))
+    comparison.count_before();
+    let example =
+        comparison.example.as_ref().map(|path| format!(", some in {}", show_path(path))).unwrap_or_default();
+    let judge = |areas: Vec<Area>| {
+        let all = whole(&areas);
+        let is_disguised = snapshot.statistics.files_disguised * 2 > all.encrypted.files;
+        let sign = if is_disguised { Suspicion::Disguised } else { Suspicion::Incompressible };
+        let of_area =
+            |area: &Area| Some(format!("in {}, {}", show_path(&area.path), deleted(area, 50, spoiled)?));
+        (encrypted(&all, earlier).map(|text| (sign, text + &example)))
+            .or_else(|| Some((Suspicion::ManyFiles, areas.iter().find_map(overwritten)? + &example)))
+            .or_else(|| {
+                Some((
+                    Suspicion::Shrunk,
+                    areas.iter().find_map(of_area).or_else(|| deleted(&all, 10, spoiled))?,
+                ))
+            })
+    };
+    let mut loss = judge(comparison.areas());
+    if loss.is_some() {
+        comparison.find_duplicates();
+        loss = judge(comparison.areas());
+    }
+    (loss, all.encrypted.files)
+}
+
+fn whole(areas: &[Area]) -> Area {
+    let sum = |of: fn(&Area) -> Amount| areas.iter().map(of).fold(Amount::default(), Amount::plus);
+    Area {
+        path: Vec::new(),
+        before: sum(|area| area.before),
+        encrypted: sum(|area| area.encrypted),
+        overwritten: sum(|area| area.overwritten),
+        deleted: sum(|area| area.deleted),
+        added: sum(|area| area.added),
+    }
+}
+
+fn encrypted(area: &Area, earlier: u64) -> Option<String> {
+    let Amount { files, bytes } = area.encrypted;
+    let is_much = files >= 3 && files * 5 >= area.before.files
+        || files >= 2 && bytes >= LARGE_BYTES.max(area.before.bytes / 4);
+    (files >= ENCRYPTED_MIN || files > 0 && files + earlier >= 2 * ENCRYPTED_MIN || is_much)
+        .then(|| format!("{} files were replaced by noise, as if encrypted", format::count(files + earlier)))
+}
+
+fn overwritten(area: &Area) -> Option<String> {
+    let files = area.overwritten.files;
+    (files >= (area.before.files / 10).clamp(20, 200))
+        .then(|| format!("{} files were emptied or made unreadable", format::count(files)))
+}
+
+/// Areas with fewer files than `files_min` often halve. Deleting what an intruder has `spoiled` is no further loss.
+fn deleted(area: &Area, files_min: u64, spoiled: u64) -> Option<String> {
+    let Area { before, deleted, added, .. } = area;
+    let (files, bytes) =
+        (deleted.files.saturating_sub(added.files + spoiled), deleted.bytes.saturating_sub(added.bytes));
+    let is_large = bytes > LARGE_BYTES.max(before.bytes / 2) && files >= 2;
+    let is_most = files * 2 > before.files && (before.files >= files_min || is_large);
+    (is_most || is_large && files >= files_min.max(before.files / 10)).then(|| {
+        let (files, all, size) =
+            (format::count(deleted.files), format::count(before.files), format::size(deleted.bytes));
+        format!("{files} of {all} files ({size}) were deleted")
     })
 }
 
-fn many_files(before: &Record, now: &Figures) -> Option<String> {
-    let (changed, all) = (now.changed_files?, now.source_files?);
-    // On the first day, every file was new.
-    let usual = usual(before.days.get(1..)?, |day| Some(day.changed_files)).unwrap_or(0);
-    (changed >= CHANGED_MIN && is_much(changed, all, usual)).then(|| {
-        let (changed, usual) = (format::count(changed), format::count(usual));
-        format!("{changed} of {} are new or changed; usually, {usual} are", files(all))
+/// The loss of most of a database, by the sizes of the dumps in two backups.
+fn of_dumps(before: &BTreeMap<String, u64>, now: &BTreeMap<String, u64>) -> Option<Loss> {
+    now.iter().find_map(|(name, bytes)| {
+        let was = *before.get(name).filter(|was| **was >= DUMP_MIN_BYTES && *bytes < **was / 4)?;
+        let text =
+            format!("the dump of {name} shrank from {} to {}", format::size(was), format::size(*bytes));
+        Some((Suspicion::Shrunk, text))
     })
-}
-
-fn many_bytes(before: &Record, now: &Figures) -> Option<String> {
-    let (replaced, all) = (now.replaced_bytes?, now.source_bytes?);
-    // A single file is often a dump or an archive, which is all new each time; the second backup shows that.
-    let usual = usual(&before.days, |day| day.replaced_bytes).or((now.source_files? > 1).then_some(0))?;
-    (replaced >= REPLACED_MIN_BYTES && is_much(replaced, all, usual)).then(|| {
-        let (replaced, all, usual) = (format::size(replaced), format::size(all), format::size(usual));
-        format!("{replaced} of {all} were replaced by other contents; usually, {usual} are")
-    })
-}
-
-fn incompressible(before: &Record, now: &Figures, new_bytes: u64) -> Option<String> {
-    let (replaced, percent) = (now.replaced_bytes?, now.stored_percent?);
-    let usual = usual(&before.days, |day| day.stored_percent)?;
-    let is_replaced =
-        replaced >= new_bytes / 2 && is_share(replaced, now.source_bytes?, INCOMPRESSIBLE_PERCENT);
-    (is_replaced && usual <= STORED_PERCENT.0 && percent >= STORED_PERCENT.1).then(|| {
-        let replaced = format::size(replaced);
-        format!(
-            "{replaced} were replaced by contents that do not compress, as if encrypted; usually, new \
-             contents shrink to {usual}%"
-        )
-    })
-}
-
-fn disguised(before: &Record, now: &Figures) -> Option<String> {
-    let (count, all) = (now.disguised_files?, now.source_files?);
-    let usual = usual(&before.days, |day| Some(day.disguised_files.unwrap_or(0))).unwrap_or(0);
-    let is_many = DISGUISED.iter().any(|(min, percent)| count >= *min && is_share(count, all, *percent));
-    (is_many && count > usual.saturating_mul(CHANGED_TIMES)).then(|| {
-        let count = format::count(count);
-        format!("{count} of {} have other contents, but their old size and modification time", files(all))
-    })
-}
-
-fn is_share(part: u64, all: u64, percent: u64) -> bool {
-    u128::from(part) * 100 >= u128::from(all) * u128::from(percent)
-}
-
-fn is_much(changed: u64, all: u64, usual: u64) -> bool {
-    is_share(changed, all, CHANGED_PERCENT) && changed > usual.saturating_mul(CHANGED_TIMES)
-}
-
-/// The median of a figure over the recent days that have it.
-fn usual(days: &[Day], of: impl Fn(&Day) -> Option<u64>) -> Option<u64> {
-    let mut values: Vec<u64> = days.iter().rev().take(USUAL_DAYS).filter_map(of).collect();
-    values.sort_unstable();
-    values.get(values.len() / 2).copied()
 }

@@ -16,7 +16,7 @@ const DAY_SECONDS: i64 = 86_400;
 impl Goal {
     /// True if an alert is due. A task that has never run is reported only once it is overdue.
     pub fn is_alarming(&self, now: Timestamp) -> bool {
-        self.is_missed && self.due.is_none_or(|due| now.seconds > due)
+        self.is_missed && !self.is_excused && self.due.is_none_or(|due| now.seconds > due)
     }
 
     /// The problem's key. A failed task and an overdue one share a key, so they are resolved together.
@@ -121,7 +121,18 @@ impl RecurringTask<'_> {
         let RecurringTask { kind, name, host, command, attempt, .. } = self;
         let (kind, host, due) = (kind.to_owned(), host.to_owned(), Some(due));
         let last_outcome = attempt.map(|attempt| attempt.outcome);
-        Some(Goal { kind, name, host, is_missed, due, text, command, recurrence, last_outcome, other: None })
+        Some(Goal {
+            kind,
+            name,
+            host,
+            is_missed,
+            due,
+            text,
+            command,
+            recurrence,
+            last_outcome,
+            ..Goal::default()
+        })
     }
 }
 

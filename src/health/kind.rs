@@ -28,7 +28,7 @@ macro_rules! kinds {
 kinds! {
     BackupOverdue "backup-overdue" "A backup is overdue",
     BackupFailed "backup-failed" "The last backup has failed, or is incomplete",
-    MassChange "mass-change" "Far more than usual has changed",
+    MassChange "mass-change" "Contents were encrypted, overwritten or deleted",
     LogArchive "wal" "The WAL of a database is behind, or has a gap",
     CheckOverdue "check-overdue" "A check is overdue",
     CheckFailed "check-failed" "The last check has failed, or has found damage",
@@ -73,7 +73,29 @@ impl Kind {
             "prune" => Kind::PruneFailed,
             "drill" | "boot" => Kind::DrillFailed,
             "lock-audit" | "lock-extend" => Kind::Locks,
+            "replica" | "replica-sync" => Kind::Replicas,
             _ => Kind::Other,
+        }
+    }
+
+    /// What ends such a problem, in words that follow "until".
+    pub fn ends(self) -> &'static str {
+        match self {
+            Kind::BackupOverdue | Kind::BackupFailed => "a backup succeeds",
+            Kind::MassChange => "somebody acknowledges it",
+            Kind::LogArchive => "the WAL is whole and up to date",
+            Kind::CheckOverdue | Kind::CheckFailed => "a check passes",
+            Kind::DiskFailing => "the objects are repaired, and somebody acknowledges it",
+            Kind::DrillOverdue | Kind::DrillFailed | Kind::RecoverySlow => "a drill passes in time",
+            Kind::Replicas => "the replicas have everything",
+            Kind::Locks => "the locks are renewed",
+            Kind::ViewStale => "the repository answers",
+            Kind::ScheduleInactive | Kind::ScheduleOutdated => "the schedule is installed",
+            Kind::NotificationsFail => "messages are delivered",
+            Kind::KitOutdated => "a new kit is made",
+            Kind::PruneFailed | Kind::TaskOverdue | Kind::RunUnfinished | Kind::Other => {
+                "its command succeeds"
+            }
         }
     }
 

@@ -1,13 +1,18 @@
 //! Combines run records and repository state by job and repository.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::base::time::Timestamp;
+use crate::health::acknowledged::Acknowledged;
+use crate::health::awake::Awake;
+use crate::health::change::trail::OpenLoss;
 use crate::health::exposure::Exposure;
 use crate::health::goals::{goals, of_repository, of_view, recurring};
 use crate::health::objectives::Objectives;
 use crate::health::picture::{Goal, Health, JobHealth, LogHealth, Problem, RepositoryHealth, Resting, title};
 use crate::health::record::{Day, Figures, Record};
+use crate::health::reported::Reported;
 use crate::health::roster::{Entry, Policy, Rules, State};
 use crate::health::seen::{NO_JOB, Seen};
 use crate::health::wear::WearNote;
@@ -38,7 +43,7 @@ pub struct JobFacts {
 }
 
 /// The data that the health report is computed from.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Knowledge {
     pub now: Timestamp,
     pub host: String,
@@ -59,6 +64,13 @@ pub struct Knowledge {
     pub undelivered: u64,
     /// Problems found elsewhere, such as unfinished runs.
     pub others: Vec<Problem>,
+    pub reported: Vec<Reported>,
+    /// By job.
+    pub losses: BTreeMap<String, OpenLoss>,
+    pub acknowledged: Acknowledged,
+    pub awake: Awake,
+    /// True while a backup of a job is running.
+    pub is_backing_up: bool,
 }
 
 impl Knowledge {
@@ -87,8 +99,11 @@ impl Knowledge {
         let seen = self.seen.iter().filter(|seen| seen.repository == facts.repository);
         let done = record.and_then(|record| record.done.as_ref());
         let of_job = |seen: &Seen| {
-            let mut series = seen.series.iter();
-            series.find(|one| one.job == facts.name && one.host == facts.host).map(|one| one.newest)
+            // The machine may have been renamed since its last backup.
+            let former = done.map(|done| &done.host).filter(|_| facts.host == self.host);
+            let of =
+                |host: &String| seen.series.iter().find(|one| one.job == facts.name && one.host == *host);
+            of(&facts.host).or_else(|| of(former?)).map(|one| one.newest)
         };
         // A repository query made after the last backup overrides the local record, because snapshots can be
         // forgotten or lost. Manual backups (records named `REPOSITORY/`) are the exception: the query does
@@ -275,6 +290,9 @@ impl Health {
         for job in &mut jobs {
             let repository = repositories.iter().find(|one| one.repository == job.repository);
             job.goals = goals(job, repository.unwrap_or(&RepositoryHealth::default()), &knowledge.host, now);
+            let open = knowledge.losses.get(&job.title()).map(|open| open.text.clone());
+            job.figures.suspicion =
+                open.or(job.figures.suspicion.take()).filter(|text| !knowledge.acknowledged.has(text));
         }
         let goal = |Expectation { kind, name, every }: &Expectation| {
             recurring((kind, name), *every, knowledge.record(kind, name), &knowledge.host, now)
@@ -287,6 +305,10 @@ impl Health {
                 expected.push(log.goal(job, &knowledge.host));
                 logs.push(log.clone());
             }
+        }
+        for goal in jobs.iter_mut().flat_map(|job| &mut job.goals).chain(&mut expected) {
+            let excuses = |due| knowledge.awake.excuses(due, knowledge.is_backing_up, now);
+            goal.is_excused = goal.is_alarming(now) && goal.due.is_some_and(excuses);
         }
         let mut health = Self {
             schema: "lifeboat.status/1",

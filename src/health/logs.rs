@@ -128,7 +128,9 @@ impl LogHealth {
                 format!("the WAL of {name} lacks {}: some earlier moments cannot be recovered", first?)
             }
         };
-        let problem = Problem::new(&job.title(), text, "lifeboat wal list".into()).of_kind(Kind::LogArchive);
+        let problem = Problem::new(&job.title(), text, "lifeboat wal list".into())
+            .of_kind(Kind::LogArchive)
+            .for_a_person();
         Some(Problem { host: job.is_remote.then(|| job.host.clone()), ..problem })
     }
 

@@ -12,7 +12,8 @@ use crate::health::objectives::Objectives;
 use crate::health::record::{Attempt, Day, Figures, Replica};
 use crate::health::roster::{Rest, host_name};
 use crate::health::seen::NO_JOB;
-use crate::notify::event::Outcome;
+use crate::notify::event::{Event, Outcome};
+use crate::text::escape::shell;
 
 /// One objective of one job, or of its repository.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -38,6 +39,9 @@ pub struct Goal {
     /// For a job of another host: that host, and the job's title.
     #[serde(skip)]
     pub other: Option<(String, String)>,
+    /// True if it is overdue, but this machine has only just come back.
+    #[serde(skip)]
+    pub is_excused: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -183,30 +187,67 @@ pub struct Problem {
     pub is_critical: bool,
     /// The other host that it is about; `None` for this machine and its repositories.
     pub host: Option<String>,
+    /// It stays open until this.
+    pub ends: &'static str,
+    /// Set if a person may close it: what tells it from the next of its kind.
+    #[serde(skip)]
+    pub occasion: Option<String>,
+    #[serde(skip)]
+    pub alarms: Vec<Alarm>,
+}
+
+/// When channels are told of a problem.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cadence {
+    /// Not yet, because the problem is expected to pass. An alarm that was raised earlier stays open.
+    Waiting,
+    /// Once, and as a reminder.
+    Once,
+    /// At each look, which channels with `every` rely on.
+    Always,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Alarm {
+    pub event: Event,
+    /// The repository whose rules apply, besides the job's and the general ones.
+    pub repository: Option<String>,
+    pub cadence: Cadence,
 }
 
 impl From<&Goal> for Problem {
     fn from(goal: &Goal) -> Self {
         let (host, title) = goal.other.clone().unzip();
-        Self {
-            kind: Kind::of_missed(&goal.kind),
-            about: title.unwrap_or_else(|| goal.name.strip_suffix("/data").unwrap_or(&goal.name).to_owned()),
-            host,
-            text: goal.text.clone(),
-            command: goal.command.clone(),
-            is_critical: true,
-        }
+        let about = title.unwrap_or_else(|| goal.name.strip_suffix("/data").unwrap_or(&goal.name).to_owned());
+        let excuse = if goal.is_excused {
+            "; this machine was off or asleep, and gets an hour to catch up"
+        } else {
+            ""
+        };
+        let problem = Self::new(&about, format!("{}{excuse}", goal.text), goal.command.clone());
+        Self { host, is_critical: true, ..problem.of_kind(Kind::of_missed(&goal.kind)) }
     }
 }
 
 impl Problem {
     /// A problem that is not critical.
     pub fn new(about: &str, text: String, command: String) -> Self {
-        Self { kind: Kind::Other, about: about.to_owned(), text, command, is_critical: false, host: None }
+        let (kind, about, (host, occasion, alarms)) = (Kind::Other, about.to_owned(), Default::default());
+        Self { kind, about, text, command, is_critical: false, host, ends: kind.ends(), occasion, alarms }
     }
 
     pub fn of_kind(self, kind: Kind) -> Self {
-        Self { kind, ..self }
+        Self { kind, ends: kind.ends(), ..self }
+    }
+
+    /// Lets a person close it, for as long as its text stays the same.
+    pub fn for_a_person(self) -> Self {
+        Self { occasion: Some(self.text.clone()), ..self }
+    }
+
+    /// The command that closes it, if a person may.
+    pub fn acknowledgement(&self) -> Option<String> {
+        self.occasion.as_ref().map(|_| format!("lifeboat notify ack {}", shell(&self.about)))
     }
 }
 
@@ -332,8 +373,7 @@ mod tests {
                 series: vec![series],
                 ..Seen::default()
             }],
-            undelivered: 0,
-            others: Vec::new(),
+            ..Knowledge::default()
         }
     }
 

@@ -1,11 +1,12 @@
-//! Problems that need attention, each with a command that helps.
+//! The one list of open problems, which `status`, the monitors and the channels show.
 
 use crate::base::time::Timestamp;
 use crate::health::goals::{backup_command, remote_command};
 use crate::health::kind::Kind;
 use crate::health::knowledge::Knowledge;
-use crate::health::picture::{Goal, Health, JobHealth, Problem, ago, title};
+use crate::health::picture::{Cadence, Goal, Health, JobHealth, Problem, ago, title};
 use crate::health::record::{Attempt, Record};
+use crate::health::roster::host_name;
 use crate::health::wear::WearNote;
 use crate::notify::event::Outcome;
 use crate::text::escape::shell;
@@ -18,26 +19,29 @@ impl Health {
     /// All problems, missed objectives first.
     pub fn find_problems(&self, knowledge: &Knowledge) -> Vec<Problem> {
         let missed: Vec<&Goal> = self.goals().into_iter().filter(|goal| goal.is_missed).collect();
-        let mut problems: Vec<Problem> = missed.iter().copied().map(Problem::from).collect();
+        let mut problems: Vec<Problem> = missed.iter().map(|goal| self.missed(goal)).collect();
         let is_told = |kind: &str, name: &str| {
             missed.iter().any(|goal| (&*goal.kind, &*goal.name, &goal.host) == (kind, name, &self.host))
         };
         for record in &knowledge.records {
             if !is_told(&record.kind, &record.name) && !self.is_resting(&record.name) {
-                problems.extend(self.failure(record));
+                problems
+                    .extend(self.failure(record).map(|problem| self.with_alarm(problem, record, knowledge)));
             }
         }
         let is_overdue =
             |job: &JobHealth| job.goals.iter().any(|goal| goal.is_missed && goal.kind == "backup");
         problems.extend(
-            self.jobs.iter().filter(|job| !is_overdue(job)).filter_map(|job| job.remote_failure(self.time)),
+            self.jobs.iter().filter(|job| !is_overdue(job)).filter_map(|job| self.remote_failure(job)),
         );
         for job in &self.jobs {
             problems.extend(self.logs.iter().filter(|log| log.is_of(job)).filter_map(|log| log.problem(job)));
             if let Some(text) = &job.figures.suspicion {
-                let name = shell(&format!("latest@{}/{}", job.host, job.job));
-                let command = format!("lifeboat diff {name}~1 {name}");
-                problems.push(job.problem(text.clone(), command).of_kind(Kind::MassChange));
+                let command = match knowledge.losses.get(&job.title()) {
+                    Some(open) => format!("lifeboat diff {} {}", open.sound.id.short(), open.marked.short()),
+                    None => format!("lifeboat snapshots --host {}", shell(host_name(&job.host))),
+                };
+                problems.push(job.problem(text.clone(), command).of_kind(Kind::MassChange).for_a_person());
             }
         }
         for one in &self.repositories {
@@ -73,7 +77,49 @@ impl Health {
                     .of_kind(Kind::ViewStale),
             );
         }
+        self.complete(problems, knowledge)
+    }
+
+    /// Adds the remaining alarms and what runs have reported, and takes away what people have closed.
+    fn complete(&self, mut problems: Vec<Problem>, knowledge: &Knowledge) -> Vec<Problem> {
+        for problem in problems.iter_mut().filter(|one| one.alarms.is_empty() && !one.is_critical) {
+            problem.alarms.extend(self.alarm_of_state(problem));
+        }
+        // A pause does not silence a host's own channels.
+        for reported in
+            knowledge.reported.iter().filter(|one| one.event.kind == "backup" || !self.is_resting(&one.about))
+        {
+            self.add_reported(reported, &mut problems);
+        }
+        problems.retain(|one| {
+            !one.occasion.as_ref().is_some_and(|occasion| knowledge.acknowledged.has(occasion))
+        });
         problems
+    }
+
+    fn missed(&self, goal: &Goal) -> Problem {
+        let is_early = goal.other.is_some() && !goal.is_alarming(self.time) && !goal.is_excused;
+        let alarms = match self.jobs.iter().find(|job| is_early && job.goals.contains(goal)) {
+            // Another host's first backup is not due yet, but may have failed.
+            Some(job) => self.remote_failure(job).map(|failure| failure.alarms).unwrap_or_default(),
+            None => vec![self.alarm_of_goal(goal)],
+        };
+        Problem { alarms, ..goal.into() }
+    }
+
+    fn remote_failure(&self, job: &JobHealth) -> Option<Problem> {
+        let problem = job.remote_failure(self.time)?;
+        Some(Problem { alarms: Vec::from_iter(self.alarm_of_other_host(job, &problem)), ..problem })
+    }
+
+    /// Completes the `problem` with the last run of `record`. No schedule ends one whose job or repository is not known.
+    fn with_alarm(&self, problem: Problem, record: &Record, knowledge: &Knowledge) -> Problem {
+        if self.repository(&record.name).is_none() && self.jobs.iter().all(|job| job.title() != record.name) {
+            let occasion = record.last.as_ref().map(|last| format!("{} {:?}", record.name, last.ended));
+            return Problem { occasion, ..problem };
+        }
+        let cadence = if record.will_continue(&knowledge.awake) { Cadence::Waiting } else { Cadence::Once };
+        Problem { alarms: Vec::from_iter(self.alarm_of_run(record, &problem, cadence)), ..problem }
     }
 
     /// Whether the records under `name` belong to a job that raises no alarms.
@@ -132,10 +178,9 @@ impl Health {
         let other = self.jobs.iter().find(|job| job.is_remote && job.title() == record.name);
         let host = other.map(|job| job.host.clone());
         Some(Problem {
-            kind: Kind::of_failed(&record.kind),
             is_critical,
             host,
-            ..Problem::new(&record.name, text, command)
+            ..Problem::new(&record.name, text, command).of_kind(Kind::of_failed(&record.kind))
         })
     }
 }

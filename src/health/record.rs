@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::error_kind::ErrorKind;
 use crate::base::hex::percent;
 use crate::base::time::Timestamp;
+use crate::health::awake::Awake;
 use crate::notify::event::Outcome;
 use crate::repo::remedy::Step;
 use crate::store::replicas::status::ReplicaState;
@@ -62,6 +63,9 @@ pub struct Figures {
     /// True if a backup lacks a whole source, disk or dump.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub lacks_source: bool,
+    /// True if a signal, a shutdown or a suspension has ended the run.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_cut_off: bool,
     /// Bytes that the run added to the repository.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stored_bytes: Option<u64>,
@@ -93,7 +97,7 @@ pub struct Figures {
     /// When the earliest object lock expires, in seconds since 1970.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lock_expiry: Option<i64>,
-    /// Why the backup looks suspicious, if its changes suggest an intruder or an unmounted disk.
+    /// The loss of contents that this backup or an earlier one has found, unless it was acknowledged by then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suspicion: Option<String>,
 }
@@ -139,16 +143,6 @@ pub struct Day {
     pub source_bytes: u64,
     #[serde(default)]
     pub stored_bytes: u64,
-    /// The highest number of files changed in a single run.
-    #[serde(default)]
-    pub changed_files: u64,
-    /// The highest of these figures in a single run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub replaced_bytes: Option<u64>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub stored_percent: Option<u64>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub disguised_files: Option<u64>,
     /// Duration of the longest run. For drills, the recovery time is used.
     #[serde(default)]
     pub seconds: f64,
@@ -196,6 +190,12 @@ impl Record {
         whole.map(|done| done.began).or(self.whole_before)
     }
 
+    /// Whether the last run was only cut off, so that the next can finish its work. A run that keeps being killed will not.
+    pub fn will_continue(&self, awake: &Awake) -> bool {
+        let allowed = |last: &Attempt| if awake.has_returned_since(last.began) { 3 } else { 1 };
+        self.last.as_ref().is_some_and(|last| last.figures.is_cut_off && self.failures <= allowed(last))
+    }
+
     /// The time since which every pack has been read at least once; `None` if some never were.
     pub fn all_read_since(&self) -> Option<Timestamp> {
         let all = self.read.iter().filter_map(|((_, parts), _)| {
@@ -241,10 +241,6 @@ impl Record {
         }
         day.source_bytes = figures.source_bytes.unwrap_or(day.source_bytes);
         day.stored_bytes = day.stored_bytes.saturating_add(figures.stored_bytes.unwrap_or(0));
-        day.changed_files = day.changed_files.max(figures.changed_files.unwrap_or(0));
-        day.replaced_bytes = day.replaced_bytes.max(figures.replaced_bytes);
-        day.stored_percent = day.stored_percent.max(figures.stored_percent);
-        day.disguised_files = day.disguised_files.max(figures.disguised_files);
         let took = (attempt.ended.seconds - attempt.began.seconds).max(0) as f64;
         day.seconds = day.seconds.max(figures.recovery_seconds.unwrap_or(took));
         let surplus = self.days.len().saturating_sub(DAYS_MAX);
@@ -323,10 +319,15 @@ impl Records {
             outcome: Outcome::Failed,
             exit_status: ErrorKind::Failed.exit_status(),
             message: "the process was killed, or the machine went down".into(),
-            figures: Figures::default(),
+            figures: Figures { is_cut_off: true, ..Figures::default() },
         };
         fs::write(&running.path, serde_json::to_vec(&attempt).ok()?).ok()?;
         Some(running)
+    }
+
+    pub fn is_running(&self, kind: &str, name: &str) -> bool {
+        let file = fs::File::open(self.marker(kind, name));
+        file.is_ok_and(|file| matches!(file.try_lock_shared(), Err(fs::TryLockError::WouldBlock)))
     }
 
     /// The last run, if its process died before recording a result.

@@ -284,6 +284,9 @@ fn attempt(
         outcome,
         exit_status: run.exit_status,
         message: run.message,
-        figures: Figures { suspicion: run.suspicion, ..Figures::default() },
+        figures: Figures {
+            suspicion: trouble.and_then(|trouble| trouble.suspicion.clone()),
+            ..Figures::default()
+        },
     })
 }

@@ -175,6 +175,9 @@ pub fn problems(problems: &[Problem], width: Option<usize>, style: Style) -> Str
         let said =
             wrap(&escape::text(&problem.text), width.unwrap_or(WIDTH_DEFAULT), problem.about.width() + 2);
         text.push_str(&format!("{about}: {said}\n    {}\n", escape::text(&problem.command)));
+        text.extend(
+            problem.acknowledgement().map(|command| format!("  to close it: {}\n", escape::text(&command))),
+        );
     }
     if !text.is_empty() {
         text.push('\n');

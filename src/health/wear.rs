@@ -55,8 +55,9 @@ impl WearNote {
                 format!("lifeboat repair --repo {}", shell(&self.repository)),
             ),
         };
-        (!self.wear.is_empty())
-            .then(|| Problem::new(&self.repository, text, command).of_kind(Kind::DiskFailing))
+        let occasion = Some(format!("{} {:?}", self.place, self.wear.newest()?));
+        let occasion = occasion.filter(|_| self.wear.waiting().next().is_none());
+        Some(Problem { occasion, ..Problem::new(&self.repository, text, command).of_kind(Kind::DiskFailing) })
     }
 }
 

@@ -5,7 +5,7 @@
 use crate::backup::report::BackupReport;
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::monitor::Interrupt;
-use crate::health::change::{measure, suspicion};
+use crate::health::change::measure;
 use crate::health::logs;
 use crate::health::record::{Figures, Record, Replica};
 use crate::job::spec::{Destination, Work};
@@ -90,7 +90,6 @@ fn running_servers(work: &Work, report: &BackupReport) -> Vec<String> {
 fn figures(report: &BackupReport, before: Option<&Record>, replicas: Option<&SetState>) -> Figures {
     let counts = &report.statistics;
     Figures {
-        suspicion: before.and_then(|before| suspicion(before, counts)).map(|(_, text)| text),
         unreadable_files: Some(report.faults),
         lacks_source: !report.missing.is_empty() || report.attachments.iter().any(|one| one.fault.is_some()),
         replicas: Some(

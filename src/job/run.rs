@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::path::Path;
+use std::sync::{Arc, Mutex};
 
 use crate::app::console::Progress;
 use crate::app::context::{Context, RepositoryChoice};
@@ -9,11 +10,13 @@ use crate::app::exit::{CommandResult, Failure};
 use crate::app::{disks, locks, opening, replicas};
 use crate::backup::error::BackupError;
 use crate::backup::options::BackupOptions;
-use crate::backup::prepare::{Resolved, prepare};
+use crate::backup::prepare::{Judge, Resolved, prepare};
 use crate::backup::run::backup;
 use crate::backup::{Context as Engine, restart};
-use crate::base::monitor::Interrupt;
-use crate::health::change::suspicion;
+use crate::base::error_kind::chain;
+use crate::base::ids::SnapshotId;
+use crate::base::monitor::{Interrupt, Local};
+use crate::health::change::trail::{Moment, Trail};
 use crate::health::record::{Figures, Record, Records};
 use crate::inventory;
 use crate::job::after::{self, Done};
@@ -28,12 +31,10 @@ use crate::settings::model::Job;
 use crate::store::place::Scheme;
 use crate::sys::file::create_private_dir;
 use crate::sys::lock::{Lock, LockError};
+use crate::sys::parallel::lock;
 use crate::system::capture::contribute::SystemContributor;
 use crate::system::container::pause::{resume_leftovers, script_of};
 use crate::system::coverage::Scope;
-
-/// Maximum number of warnings quoted in the alarm for an incomplete backup.
-const WARNINGS_QUOTED: usize = 10;
 
 /// Shows a finished backup. It is called before the hook `after`, which may take long.
 pub type Show<'a> = &'a dyn Fn(&Done) -> CommandResult;
@@ -57,6 +58,9 @@ pub struct Run<'a> {
     context: &'a Context,
     job: Option<Job<'a>>,
     interrupt: &'a Interrupt,
+    /// The name of the job's records. Backups without a job often have different sources, so they are not compared.
+    pub recorded_as: Option<String>,
+    trail: Arc<Mutex<Trail>>,
     /// How far the backup got with its repository.
     pub reached: RefCell<Reached>,
     /// The figures and the warnings for the notification. They stand even if the hook `after` fails.
@@ -65,8 +69,17 @@ pub struct Run<'a> {
 
 impl<'a> Run<'a> {
     pub fn new(request: &'a Request, context: &'a Context, job: Option<Job<'a>>) -> Result<Self, Failure> {
-        let (reached, findings) = Default::default();
-        Ok(Self { request, context, job, interrupt: context.interrupt()?, reached, findings })
+        let (recorded_as, trail, reached, findings) = Default::default();
+        Ok(Self {
+            request,
+            context,
+            job,
+            interrupt: context.interrupt()?,
+            recorded_as,
+            trail,
+            reached,
+            findings,
+        })
     }
 
     fn choice(&self) -> Result<RepositoryChoice, Failure> {
@@ -110,7 +123,9 @@ impl<'a> Run<'a> {
             report.changing_files > 0 && report.faults > 0 || !report.live_servers.is_empty(),
         );
         drop(progress);
-        let done = after::follow(report, &work, &destination, self.earlier().as_ref(), self.interrupt);
+        let suspicion = self.leave_trail(report.snapshot);
+        let mut done = after::follow(report, &work, &destination, self.earlier().as_ref(), self.interrupt);
+        done.figures.suspicion = suspicion;
         self.backed_up(&done)?;
         show(&done)?;
         Ok(done)
@@ -172,10 +187,28 @@ impl<'a> Run<'a> {
             attached.push(Box::new(system));
         }
         let mut resolved = prepared.attach(attached)?;
-        if let Some(before) = self.earlier() {
-            resolved.judge = Some(Box::new(move |counts| suspicion(&before, counts).map(|(sign, _)| sign)));
-        }
+        resolved.judge = self.judge();
         Ok(resolved)
+    }
+
+    fn judge(&self) -> Option<Judge> {
+        let mut trail = Trail::load(&self.context.state_dir().ok()?, self.recorded_as.as_ref()?);
+        let (ended, judged) =
+            (self.earlier().and_then(|record| Some(record.done?.ended)), Arc::clone(&self.trail));
+        Some(Box::new(move |snapshot, catalogues| {
+            trail.judge(snapshot, catalogues, ended);
+            *lock(&judged) = trail;
+        }))
+    }
+
+    /// Saves what the judge of the committed snapshot `id` has found, and returns the loss that is open.
+    fn leave_trail(&self, id: SnapshotId) -> Option<String> {
+        let mut trail = lock(&self.trail);
+        trail.last = Some(Moment { id, time: self.context.clock.now() });
+        if let Err(error) = trail.save(&self.context.state_dir().ok()?, self.recorded_as.as_ref()?) {
+            self.context.listener.unusable(Local::State, &chain(&error));
+        }
+        Some(trail.open.take()?.text)
     }
 
     fn destination(&self) -> Result<Destination, Failure> {
@@ -187,9 +220,8 @@ impl<'a> Run<'a> {
         Ok(Destination { repository, title: choice.title(), windows: choice.windows, local })
     }
 
-    /// Backups without a job often have different sources, so they are not compared.
     fn earlier(&self) -> Option<Record> {
-        Records::open(&self.context.state_dir().ok()?).load("backup", self.job?.0)
+        Records::open(&self.context.state_dir().ok()?).load("backup", self.recorded_as.as_ref()?)
     }
 
     fn progress(&self) -> Box<dyn Progress> {
@@ -201,9 +233,8 @@ impl<'a> Run<'a> {
     }
 
     fn backed_up(&self, done: &Done) -> Result<(), Failure> {
-        let (context, warnings) = (self.context, &done.report.warnings);
-        let quoted = if done.report.faults > 0 { warnings.len().min(WARNINGS_QUOTED) } else { 0 };
-        self.findings.replace((done.figures.clone(), warnings[..quoted].join("\n")));
+        let context = self.context;
+        self.findings.replace((done.figures.clone(), done.report.first_faults.join("\n")));
         disks::remember(context, &self.choice()?);
         done.warnings.iter().for_each(|text| context.output.warning(text));
         if let Reached::Open(repository) = &*self.reached.borrow() {

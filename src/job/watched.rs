@@ -7,14 +7,14 @@ use crate::app::context::Context;
 use crate::app::deadline::Deadline;
 use crate::app::exit::{CommandResult, Outcome};
 use crate::base::error_kind::ErrorKind;
+use crate::health::awake::Awake;
+use crate::health::kind::Kind;
 use crate::health::record::Records;
 use crate::job::hooks;
 use crate::job::request::Request;
 use crate::job::run::{Run, Show, reserve};
-use crate::notify::alarm::advice;
-use crate::notify::event::{Outcome as EventOutcome, Severity};
 use crate::notifying::{self, Activity};
-use crate::oversight::{fleet, stating};
+use crate::oversight::{alarms, fleet, stating};
 use crate::settings::model::Job;
 use crate::text::escape;
 
@@ -31,13 +31,15 @@ pub fn run_one(request: &Request, context: &Context, job: Option<Job<'_>>, show:
     let mut activity = activity(context, job);
     let is_elsewhere = activity.as_ref().is_some_and(|activity| activity.recorded_as.is_some());
     let _running = job.filter(|_| !is_elsewhere).and_then(|(name, _)| {
-        let records = Records::open(&context.state_dir().ok()?);
-        records.begin("backup", name, choosing::host(context), context.clock.now())
+        let state = context.state_dir().ok()?;
+        Awake::note(&state, context.clock.now());
+        Records::open(&state).begin("backup", name, choosing::host(context), context.clock.now())
     });
     if let Some(activity) = &activity {
         notifying::begun(context, activity);
     }
-    let run = Run::new(request, context, job)?;
+    let mut run = Run::new(request, context, job)?;
+    run.recorded_as = job.filter(|_| !is_elsewhere).map(|(name, _)| name.to_owned());
     let done = match job {
         Some(job) => hooks::around(job, context, || run.back_up(show)),
         None => {
@@ -62,20 +64,13 @@ pub fn run_one(request: &Request, context: &Context, job: Option<Job<'_>>, show:
     result
 }
 
-/// Raises an alarm on unusually many changes or deletions, as caused by ransomware or an unmounted disk.
+/// Warns of destroyed contents until they are acknowledged. The alarm precedes the backup's success, which a heartbeat
+/// would otherwise take for the last word.
 fn raise_suspicion(context: &Context, activity: &Activity) {
     let Some(text) = &activity.figures.suspicion else { return };
-    context.output.warning(&format!("{}: {text}", activity.name));
-    let alarm = Activity {
-        kind: "mass-change",
-        says: Some("is far greater than usual".into()),
-        severity: Some(Severity::Error),
-        ..activity.clone()
-    };
-    let text =
-        format!("{text}\nThe snapshot is marked; the last one before the mark may be the last good one.");
-    let command = format!("lifeboat snapshots --job {}", escape::shell(&activity.name));
-    notifying::tell(context, &alarm, EventOutcome::Notice, &advice(&text, &command));
+    let (name, typed) = (&activity.name, escape::shell(&activity.name));
+    context.output.warning(&format!("{name}: {text}; if that was meant, run `lifeboat notify ack {typed}`"));
+    alarms::raise(context, Kind::MassChange);
 }
 
 /// The activity for notifications: named after the job, or else after the repository.

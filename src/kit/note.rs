@@ -141,7 +141,8 @@ impl Note {
         if self.has_failed {
             return Some("the kit did not open the repository in its last test");
         }
-        self.is_outdated(context).then_some("the kit is older than the configuration, runbooks or plans")
+        self.is_outdated(context)
+            .then_some("the kit is older than the configuration, runbooks or plans, or than the host's name")
     }
 
     /// Whether the configuration, the runbooks or the plans have changed since the kit was made.

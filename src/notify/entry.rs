@@ -207,6 +207,9 @@ pub struct Entry {
     /// For the end of a problem that keeps coming back: when it counts as over, in seconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub calm_at: Option<i64>,
+    /// That of the notifier which has raised it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub origin: String,
 }
 
 /// An event further in the future than this implies a wrong clock; normal skew is only seconds.
@@ -236,6 +239,7 @@ impl Entry {
             repeats: 0,
             returns: 0,
             calm_at: None,
+            origin: String::new(),
         }
     }
 

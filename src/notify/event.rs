@@ -174,6 +174,9 @@ pub struct Event {
     pub details: BTreeMap<String, String>,
     #[serde(default)]
     pub is_drill: bool,
+    /// True for a notice of a problem, which lasts until it is resolved, although no run has failed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_lasting: bool,
     /// Signed links for answering a question. Answers are submitted by POST.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<Link>,
@@ -213,7 +216,23 @@ impl Event {
             text: String::new(),
             details: BTreeMap::new(),
             is_drill: false,
+            is_lasting: false,
             links: Vec::new(),
+        }
+    }
+
+    pub fn is_problem(&self) -> bool {
+        self.outcome.is_bad() || self.is_lasting
+    }
+
+    /// Whether it is about something that is done once, so that no later run would end its failure.
+    pub fn is_one_off(&self) -> bool {
+        match self.kind.as_str() {
+            "backup" => self.job.is_none() && self.began.is_some(),
+            kind => {
+                ["restore", "runbook", "runbook-step", "message", "call-tree"].contains(&kind)
+                    || self.is_drill
+            }
         }
     }
 

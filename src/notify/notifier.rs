@@ -10,7 +10,7 @@ use std::sync::Mutex;
 use std::time::Instant;
 
 use crate::base::time::{Clock, Timestamp};
-use crate::notify::channel::{Secrets, ping};
+use crate::notify::channel::Secrets;
 use crate::notify::disabled::DisabledChannels;
 use crate::notify::entry::{Acknowledgement, Delivery, Entry, State};
 use crate::notify::error::NotifyError;
@@ -27,6 +27,8 @@ pub struct Notifier<'a> {
     pub secrets: &'a dyn Secrets,
     /// Channels whose receiver wants no more messages.
     pub disabled: DisabledChannels,
+    /// Stands for the configuration: several may share an outbox.
+    pub origin: String,
     /// When each rate-limited channel accepts the next message.
     pub(super) turns: Mutex<BTreeMap<String, Instant>>,
 }
@@ -55,6 +57,7 @@ impl<'a> Notifier<'a> {
             clock,
             secrets,
             disabled: DisabledChannels::of(state),
+            origin: String::new(),
             turns: Mutex::default(),
         })
     }
@@ -69,13 +72,13 @@ impl<'a> Notifier<'a> {
         self.outbox.correct_clock(self.now())?;
         let _lock = self.outbox.lock()?;
         let mut entries = self.outbox.list()?.entries;
-        if event.outcome.is_bad() {
+        if event.is_problem() {
             self.reopen(&mut entries, &event.key)?;
         }
         let open = open_matters(&entries, &event.key);
         let newest = open.last().copied();
         let rules: Vec<&Rule> = rules.iter().copied().filter(|rule| wants(rule, &event)).collect();
-        let is_told = event.outcome.is_bad()
+        let is_told = event.is_problem()
             && newest.is_some_and(|open| {
                 let age = now.saturating_sub(open.event.time.seconds);
                 event.severity <= open.event.severity
@@ -84,11 +87,11 @@ impl<'a> Notifier<'a> {
             });
         let action = match event.outcome {
             _ if is_told => Action::Notice,
-            outcome if outcome.is_bad() => Action::Trigger,
+            _ if event.is_problem() => Action::Trigger,
             Outcome::Ok if newest.is_some() => Action::Resolve,
             _ => Action::Notice,
         };
-        let mut entry = Entry::new(event, action);
+        let mut entry = Entry { origin: self.origin.clone(), ..Entry::new(event, action) };
         self.damp(&mut entry, newest, &entries);
         let mut route = Route::default();
         if action == Action::Resolve {
@@ -104,7 +107,7 @@ impl<'a> Notifier<'a> {
     }
 
     /// Whether an alert has failed for good. Monitors count only if there is no other recipient.
-    fn reached_nobody(&self, entry: &Entry) -> bool {
+    pub fn reached_nobody(&self, entry: &Entry) -> bool {
         let (monitors, others): (Vec<_>, Vec<_>) =
             entry.deliveries.iter().partition(|one| self.gets_all(one.recipient()));
         let recipients = if others.is_empty() { monitors } else { others };
@@ -113,7 +116,7 @@ impl<'a> Notifier<'a> {
             && recipients.into_iter().all(Delivery::is_lost)
     }
 
-    /// The title of an open problem that was sent to the same check of Healthchecks as `channel`. A check has one
+    /// The words of an open problem that was sent to the same check of Healthchecks as `channel`. A check has one
     /// state, which neither a success of something else must clear, nor an earlier one that is delivered late.
     pub(super) fn lasting(&self, event: &Event, channel: &Channel) -> Option<String> {
         let ChannelKind::Healthchecks { url } = &channel.kind else { return None };
@@ -129,10 +132,17 @@ impl<'a> Notifier<'a> {
             };
             one.is_open()
                 && counts
-                && ping::holds_down(&one.event)
+                && !one.event.is_one_off()
+                && one.event.outcome != Outcome::Degraded
                 && one.deliveries.iter().flat_map(|delivery| &delivery.route).any(|hop| is_same(&hop.channel))
         };
-        self.outbox.list().ok()?.entries.into_iter().rfind(holds).map(|one| one.event.title)
+        self.outbox
+            .list()
+            .ok()?
+            .entries
+            .into_iter()
+            .rfind(holds)
+            .map(|one| format!("{}\n{}", one.event.title, one.event.text))
     }
 
     /// Whether `name` is a channel with `every`.
@@ -214,7 +224,10 @@ impl<'a> Notifier<'a> {
             severity: rule.severity.unwrap_or(entry.event.severity),
             now: self.now().seconds,
         };
-        let wants_it = rule.on.contains(&outcome) && !is_told && entry.event.severity >= rule.min_severity;
+        // Whoever asks for failures wants to hear of ransomware too.
+        let is_asked =
+            rule.on.contains(&outcome) || entry.event.is_lasting && rule.on.contains(&Outcome::Failed);
+        let wants_it = is_asked && !is_told && entry.event.severity >= rule.min_severity;
         for name in &rule.to {
             if wants_it || self.gets_all(name) {
                 route.add(self.directory, name, routing_key);

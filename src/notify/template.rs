@@ -106,7 +106,7 @@ fn usual(
         let host = &event.host;
         let text = match action {
             Action::Resolve => "This is resolved. You need not do anything.".to_owned(),
-            _ if event.outcome.is_bad() => {
+            _ if event.is_problem() => {
                 format!("The people who look after {host} have been notified. You need not do anything.")
             }
             _ => event.text.clone(),

@@ -9,7 +9,7 @@ use crate::health::record::{Figures, Record, Records};
 use crate::notify::channel::traces;
 use crate::notify::event::{Event, Outcome, Severity};
 use crate::settings::environment;
-use crate::sys::clock::SystemClock;
+use crate::sys::clock::{SystemClock, awake_and_asleep_seconds};
 use crate::sys::process;
 
 /// An action of a command, as events describe it.
@@ -27,6 +27,8 @@ pub struct Activity {
     pub figures: Figures,
     /// The process's CPU time when the activity began, in seconds.
     pub began_cpu_seconds: f64,
+    /// For how long the machine had been suspended by then.
+    pub began_asleep_seconds: i64,
     pub details: BTreeMap<String, String>,
     pub is_drill: bool,
     /// Overrides `name` in the problem key, so that a quick check cannot resolve a thorough check's alert.
@@ -53,6 +55,7 @@ impl Activity {
             began: SystemClock.now(),
             run: crate::notify::channel::ping::run_id(),
             began_cpu_seconds: process::cpu_seconds(),
+            began_asleep_seconds: awake_and_asleep_seconds().1,
             ..Self::default()
         }
     }

@@ -10,9 +10,11 @@ use crate::base::secret::SecretText;
 use crate::notify::channel::Secrets;
 use crate::notify::model::{Directory, Rule, SecretSource};
 use crate::notify::notifier::Notifier;
+use crate::settings::locate;
 use crate::settings::notify as settings;
 use crate::sys::clock::SystemClock;
 use crate::sys::command::{Input, Invocation};
+use crate::sys::exact_path::bytes_of;
 use crate::sys::home::Home;
 
 const SECRET_LIMIT: Duration = Duration::from_secs(20);
@@ -74,16 +76,31 @@ pub struct Notifications {
     pub directory: Directory,
     secrets: CliSecrets,
     pub(super) state: PathBuf,
+    origin: String,
+}
+
+/// A short name for the configuration. Several may share a state directory.
+pub fn origin(context: &Context) -> String {
+    let path = locate(context.global.config.as_deref(), &context.environment)
+        .and_then(|path| path.canonicalize().ok());
+    blake3::hash(bytes_of(&path.unwrap_or_default())).to_hex()[..16].to_owned()
 }
 
 impl Notifications {
     pub fn open(context: &Context) -> Result<Self, Failure> {
         let directory = settings::directory(context.settings()?);
-        Ok(Self { directory, secrets: CliSecrets::of(context), state: context.state_dir()? })
+        Ok(Self {
+            directory,
+            secrets: CliSecrets::of(context),
+            state: context.state_dir()?,
+            origin: origin(context),
+        })
     }
 
     pub fn notifier(&self) -> Result<Notifier<'_>, Failure> {
-        Notifier::open(&self.state, &self.directory, &SystemClock, &self.secrets).map_err(Failure::from)
+        let mut notifier = Notifier::open(&self.state, &self.directory, &SystemClock, &self.secrets)?;
+        notifier.origin.clone_from(&self.origin);
+        Ok(notifier)
     }
 }
 

@@ -7,6 +7,7 @@ mod activity;
 pub mod announce;
 mod configured;
 pub mod people;
+pub mod standing;
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -27,11 +28,12 @@ use crate::notify::model::Rule;
 use crate::notify::notifier::Raised;
 use crate::notifying::activity::event;
 use crate::repo::remedy::Step;
+use crate::schedule::later::is_laptop;
 use crate::sys::{memory, process, terminal};
 use crate::text::format;
 
 pub use self::activity::Activity;
-pub use self::configured::{CliSecrets, Notifications, rules};
+pub use self::configured::{CliSecrets, Notifications, origin, rules};
 
 /// Maximum time a command waits for its start notification to be delivered.
 const START_LIMIT: Duration = Duration::from_secs(3);
@@ -80,8 +82,12 @@ fn raise(context: &Context, activity: &Activity, outcome: Outcome, text: &str) -
     }
 }
 
-/// Sends a start event to the monitors that subscribe to it.
+/// Sends a start event to the monitors that subscribe to it. They raise an alarm unless an end follows soon, which a
+/// laptop cannot promise, and a run at a terminal sends only if it succeeds.
 pub fn begun(context: &Context, activity: &Activity) {
+    if is_laptop() || standing::is_seen(context, activity) {
+        return;
+    }
     let told = raise(context, activity, Outcome::Started, "");
     match told {
         Ok(Raised::Queued(..)) => {
@@ -103,8 +109,8 @@ pub fn reported(
     result
 }
 
-/// Records and reports a result, unless the command was interrupted by hand, is waiting, or was already
-/// running.
+/// Records and reports a result, unless the command is waiting, was already running, or has failed before
+/// somebody's eyes.
 pub fn ended(context: &Context, activity: &Activity, result: &CommandResult) {
     let found = &activity.found;
     let (outcome, text) = match result {
@@ -115,12 +121,22 @@ pub fn ended(context: &Context, activity: &Activity, result: &CommandResult) {
         Err(failure) if is_unremarkable(failure.kind()) => return,
         Err(failure) => (outcome_of(failure.kind()), failure.message().to_owned()),
     };
+    let has_failed = outcome == Outcome::Failed;
+    let error = result.as_ref().err().filter(|_| has_failed).map(Failure::kind);
+    // Damage, and what a job's snapshot lacks, stay so after the person has left.
+    let is_passing = has_failed || outcome == Outcome::Partial && activity.job.is_none();
+    if is_passing && standing::is_seen(context, activity) || standing::is_slip(context, activity, error) {
+        return;
+    }
+    let is_cut_off = has_failed && standing::is_cut_off(context, activity);
     let exit_status = result.as_ref().map_or_else(Failure::exit_status, |ending| ending.exit_status());
     let remedy = result.as_ref().err().and_then(Failure::remedy);
     let step = remedy.cloned().map(Step::from).or_else(|| activity.figures.remedy.clone());
-    let figures = Figures { remedy: step, ..activity.figures.clone() };
+    let figures = Figures { remedy: step, is_cut_off, ..activity.figures.clone() };
     note(context, &Activity { figures, ..activity.clone() }, outcome, exit_status, &text);
     match (activity.kind, outcome, remedy) {
+        // `watch` has it continued, and raises the alarm if that does not help.
+        _ if is_cut_off => {}
         ("backup", Outcome::Failed, _) => unprotected(context, activity, &text),
         (.., Some(remedy)) => {
             let repo =
@@ -177,7 +193,19 @@ pub fn note(context: &Context, activity: &Activity, outcome: Outcome, exit_statu
 
 /// Raises an event for a command.
 pub fn tell(context: &Context, activity: &Activity, outcome: Outcome, text: &str) {
-    match raise(context, activity, outcome, text) {
+    enter(context, activity, outcome, text);
+    await_delivery(context, raise(context, activity, outcome, text));
+}
+
+fn enter(context: &Context, activity: &Activity, outcome: Outcome, text: &str) {
+    if let Err(failure) = standing::enter(context, activity, outcome, text) {
+        context.listener.unusable(Local::State, failure.message());
+    }
+}
+
+/// Makes this command deliver what it has `raised` before it ends.
+pub fn await_delivery(context: &Context, raised: Result<Raised, Failure>) {
+    match raised {
         Ok(Raised::Queued(..) | Raised::Repeated(_)) => IS_REPORTED.set(true),
         Ok(Raised::Nobody) => {}
         Err(failure) => report_failure(context, &failure),
@@ -186,6 +214,7 @@ pub fn tell(context: &Context, activity: &Activity, outcome: Outcome, text: &str
 
 /// Resolves the activity's open problem. If there is none, sends `notice`, if given.
 pub fn resolve(context: &Context, activity: &Activity, notice: Option<&str>) {
+    enter(context, activity, Outcome::Ok, "");
     let raised = EventSender::open(context, activity).and_then(|sender| match (sender, notice) {
         (Some(sender), _) if sender.is_open(activity)? => {
             sender.raise(activity, Outcome::Ok, notice.unwrap_or_default())
@@ -193,11 +222,7 @@ pub fn resolve(context: &Context, activity: &Activity, notice: Option<&str>) {
         (Some(sender), Some(notice)) => sender.raise(activity, Outcome::Notice, notice),
         _ => Ok(Raised::Nobody),
     });
-    match raised {
-        Ok(Raised::Queued(..) | Raised::Repeated(_)) => IS_REPORTED.set(true),
-        Ok(Raised::Nobody) => {}
-        Err(failure) => report_failure(context, &failure),
-    }
+    await_delivery(context, raised);
 }
 
 fn is_unremarkable(kind: ErrorKind) -> bool {

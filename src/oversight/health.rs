@@ -11,17 +11,22 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::base::time::Timestamp;
+use crate::health::acknowledged::Acknowledged;
+use crate::health::awake::Awake;
+use crate::health::change::trail::Trail;
 use crate::health::exposure::Exposure;
 use crate::health::kind::Kind;
 use crate::health::knowledge::{FLEET, JobFacts, Knowledge};
 use crate::health::picture::{Health, Problem};
 use crate::health::record::Records;
+use crate::health::reported::{Reported, Reports};
 use crate::health::roster::Entry;
 use crate::health::seen::Seen;
 use crate::health::seen::Source;
 use crate::kit;
 use crate::notify::entry::State;
 use crate::notify::outbox::Outbox;
+use crate::notifying::origin;
 use crate::oversight::{fleet, logs, stating};
 use crate::plan::apply::cut_off::{InterruptedRun, cut_off};
 use crate::repo::hosts;
@@ -68,7 +73,13 @@ pub fn knowledge(context: &Context, expects: bool) -> Result<Knowledge, Failure>
             records.expected("backup", &job.name, context.clock.now())?;
         }
     }
+    let loss = |job: &JobFacts| Some((job.name.clone(), Trail::load(&state, &job.name).open?));
     Ok(Knowledge {
+        losses: jobs.iter().filter_map(loss).collect(),
+        is_backing_up: jobs.iter().any(|job| records.is_running("backup", &job.name)),
+        awake: if expects { Awake::note } else { Awake::read }(&state, context.clock.now()),
+        acknowledged: Acknowledged::load(&state),
+        reported: reported(context, &state)?,
         now: context.clock.now(),
         host: choosing::host(context),
         jobs,
@@ -93,6 +104,17 @@ pub fn knowledge(context: &Context, expects: bool) -> Result<Knowledge, Failure>
         ]
         .concat(),
     })
+}
+
+/// What runs have reported of the jobs and repositories that this machine still has, under its present name.
+fn reported(context: &Context, state: &Path) -> Result<Vec<Reported>, Failure> {
+    let (settings, mut all) = (context.settings()?, Reports::open(state, &origin(context)).list());
+    all.retain(|Reported { event, about, repository, .. }| {
+        event.host == choosing::host(context)
+            && repository.as_ref().is_none_or(|name| settings.repository.contains_key(name))
+            && (event.job.as_ref() != Some(about) || settings.job.contains_key(about))
+    });
+    Ok(all)
 }
 
 /// The last answer of each repository that is in use, under the name that it has now. A title is only a
@@ -209,8 +231,11 @@ fn restores(state: &Path) -> Vec<Problem> {
         let target = shell(&rescue.target.to_string_lossy());
         let names: String = rescue.names.iter().map(|name| format!(" {}", shell(name))).collect();
         let command = format!("lifeboat rescue{names} --target {target}");
-        Problem::new("rescue", format!("the rescue to {target} was interrupted"), command)
-            .of_kind(Kind::RunUnfinished)
+        let problem = Problem::new("rescue", format!("the rescue to {target} was interrupted"), command);
+        Problem {
+            occasion: Some(format!("rescue {:?}", rescue.began)),
+            ..problem.of_kind(Kind::RunUnfinished)
+        }
     };
     rescues.iter().map(describe).chain(plans).collect()
 }

@@ -3,6 +3,7 @@
 //! A statement is written only if it differs from the last one, or that one is gone. It never changes how a
 //! command ends: a host that cannot speak is noticed by its missing snapshots.
 
+use std::path::Path;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -13,11 +14,14 @@ use crate::app::secrets::PassphraseSource;
 use crate::app::{choosing, opening, replicas};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
+use crate::health::awake::Awake;
+use crate::health::change::trail::Trail;
 use crate::health::exposure::{Exposure, Guard};
 use crate::health::record::{Record, Records};
 use crate::maintain::replicas::catch_up;
 use crate::notify::event::Outcome;
 use crate::oversight::fleet;
+use crate::oversight::renamed;
 use crate::repo::hosts::notes::{self, Body, Duty, Trouble};
 use crate::repo::open::Repository;
 use crate::repo::open::stores::Expect;
@@ -152,8 +156,10 @@ fn state(
     let name = blake3::hash(format!("{configuration:?} {host:?} {scope:?}").as_bytes()).to_hex();
     let file = repository.history_dir().join(format!("stated-{}", &name[..16]));
     let before: Stated = read_json(&file, FILE_MAX_BYTES).unwrap_or_default();
-    let records = Records::open(&context.state_dir()?).as_of(now);
-    let mut duties: Vec<Duty> = jobs.iter().map(|job| duty(*job, &records, keyring.role())).collect();
+    let state = context.state_dir()?;
+    let (records, awake) = (Records::open(&state).as_of(now), Awake::read(&state, now));
+    let mut duties: Vec<Duty> =
+        jobs.iter().map(|job| duty(*job, (&state, &records, &awake), keyring.role())).collect();
     for duty in &mut duties {
         let known = before.jobs.iter().find(|old| old.name == duty.name && old.dropped.is_none());
         duty.since = known.and_then(|old| old.since).or(Some(now));
@@ -164,6 +170,7 @@ fn state(
     if duties.is_empty() {
         return Ok(());
     }
+    renamed::give_up_former_name(context, repository, host, &duties)?;
     let listed = notes::list(client, Some(host))?;
     if duties == before.jobs && listed.iter().any(|key| key.as_str() == before.key) {
         return Ok(());
@@ -175,12 +182,17 @@ fn state(
     Ok(())
 }
 
-fn duty((name, job): Job<'_>, records: &[Record], role: Role) -> Duty {
+fn duty((name, job): Job<'_>, (state, records, awake): (&Path, &[Record], &Awake), role: Role) -> Duty {
     let record = records.iter().find(|record| record.kind == "backup" && record.name == name);
-    let last = record.and_then(|record| record.last.as_ref());
-    let bad = last.filter(|last| {
-        !matches!(last.outcome, Outcome::Ok | Outcome::Degraded) || last.figures.suspicion.is_some()
-    });
+    // A run that a shutdown has cut off is about to continue.
+    let is_paused = |record: &Record| {
+        record.will_continue(awake)
+            && record.last.as_ref().is_some_and(|last| awake.has_returned_since(last.began))
+    };
+    let last = record.and_then(|record| if is_paused(record) { &record.done } else { &record.last }.as_ref());
+    let suspicion = Trail::load(state, name).open.map(|open| open.text);
+    let bad =
+        last.filter(|last| !matches!(last.outcome, Outcome::Ok | Outcome::Degraded) || suspicion.is_some());
     let duty = Duty {
         name: name.to_owned(),
         since: None,
@@ -194,7 +206,7 @@ fn duty((name, job): Job<'_>, records: &[Record], role: Role) -> Duty {
             ended: last.ended,
             exit_status: last.exit_status,
             message: last.message.lines().next().unwrap_or_default().to_owned(),
-            suspicion: last.figures.suspicion.clone(),
+            suspicion,
         }),
     };
     duty.shortened()

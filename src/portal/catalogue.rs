@@ -43,6 +43,8 @@ pub(super) struct Shown {
     pub fault: Option<String>,
     /// True if the backup could not read everything; never in a share, where that may have been elsewhere.
     pub is_partial: bool,
+    /// True if the backup found contents destroyed; never in a share either.
+    pub is_marked: bool,
     pub series: String,
 }
 
@@ -62,6 +64,7 @@ impl Shown {
             ),
             fault: None,
             is_partial: snapshot.faults > 0,
+            is_marked: snapshot.statistics.suspicion.is_some(),
             series: series(snapshot),
             snapshot: snapshot.clone(),
         }
@@ -87,7 +90,15 @@ impl Shown {
         shown.snapshot.sources = sources.iter().map(SnapPath::to_string).collect();
         let is_all = sources.is_empty() || sources.iter().any(SnapPath::is_root);
         let label = if is_all { "" } else { "only a part of the shared folder" }.into();
-        Ok(Some(Self { label, sources, missing, fault: folder.fault, is_partial: false, ..shown }))
+        Ok(Some(Self {
+            label,
+            sources,
+            missing,
+            fault: folder.fault,
+            is_partial: false,
+            is_marked: false,
+            ..shown
+        }))
     }
 
     /// True if the backup was to save all of `path`.

@@ -12,6 +12,7 @@ use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::app::guarding::safeguards;
 use crate::app::missing_jobs::{Missing, is_named, undrilled};
 use crate::app::operator::{People, operator};
+use crate::app::output::Output;
 use crate::app::plan_file::read;
 use crate::app::{opening, published};
 use crate::base::hex;
@@ -316,7 +317,9 @@ fn rehearse(
     let used = reduced(request, context, choice, &repository, scratch)?;
     let indexed: IndexedRepository = used.load_for_reading(Purpose::Other)?;
     let opening_seconds = begun.elapsed().as_secs_f64();
-    let people = People::new(context.output, request.secret.clone());
+    // Starting a machine takes long enough for its steps to be of interest.
+    let quiet = context.output.quiet || context.output.verbose == 0 && !request.boot;
+    let people = People::new(Output { quiet, ..context.output }, request.secret.clone());
     let (progress, host) = (context.output.progress(), choosing::host(context));
     let seed = u64::from_le_bytes(random_bytes());
     let sample = request.sample.map(|percent| Sample { per_million: (percent * 1e4) as u32, seed });
@@ -383,7 +386,7 @@ fn with_plans(
     let prepared: Vec<Prepared> = subjects.iter().enumerate().map(prepare).collect::<Result<_, _>>()?;
     let needed = prepared.iter().map(Prepared::expect_room).collect::<Result<Vec<u64>, DrillError>>()?;
     let (needed, place) = (needed.into_iter().max().unwrap_or(0), escape::path(rehearsing.scratch));
-    context.output.note(&format!("restoring into {place}, which takes up to {}", format::size(needed)));
+    context.output.detail(&format!("restoring into {place}, which takes up to {}", format::size(needed)));
     let (mut rehearsals, mut all_ended) = (Vec::new(), true);
     for prepared in prepared {
         let (rehearsal, has_ended) = execute(rehearsing, prepared)?;

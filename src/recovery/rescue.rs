@@ -16,11 +16,12 @@ use crate::app::opening;
 use crate::app::operator::operator;
 use crate::app::published::mark_recovered;
 use crate::base::error_kind::ErrorKind;
-use crate::base::moment;
 use crate::base::role::Role;
 use crate::bootstrap;
 use crate::drill::record::Drill;
+use crate::health::record::Records;
 use crate::notifying::{self, Activity};
+use crate::oversight::renamed;
 use crate::recovery::finish;
 use crate::recovery::finish::Show;
 use crate::recovery::rescue::ask::Asked;
@@ -142,11 +143,12 @@ fn rescue(
     if takes_over && !asked.snapshot_list.snapshots.iter().any(is_host) {
         return Err(Failure::usage("--take-over needs the name of a host, not that of a job"));
     }
+    // A machine with backups of its own takes nobody's place.
+    let has_backups =
+        Records::open(&state_dir).list().iter().any(|one| one.kind == "backup" && one.done.is_some());
     let is_new = begun.is_none();
     let mut rescue = begun.unwrap_or_else(|| hosts::begin(&asked));
-    if let Some(text) = &request.before {
-        rescue.before = Some(moment::parse(text, context.clock.now()).map_err(Failure::usage)?.last);
-    }
+    rescue.before = asked.before;
     rescue.replaces = request.replace;
     let began = format::timestamp(rescue.began);
     if !is_new && rescue.disks.is_empty() {
@@ -181,6 +183,10 @@ fn rescue(
     drill.conclude(&operator(None), context.clock.now());
     finish::keep(&mut drill, indexed.repository(), &state_dir, context, show)?;
     rescue.remove(&state_dir)?;
+    let tested = drill.rehearsals.iter().flat_map(|job| &job.snapshots).next();
+    if let Some(tested) = tested.filter(|_| asked.target == Path::new("/") && !has_backups) {
+        renamed::remember(indexed.repository(), &tested.host);
+    }
     if is_configured && asked.target == Path::new("/") {
         bootstrap::keep_address(&url, context)?;
     }

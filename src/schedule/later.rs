@@ -25,6 +25,14 @@ pub fn is_on_battery(power: &Path) -> bool {
     discharges && !has_mains
 }
 
+/// Whether the machine has a battery of its own, and so is probably often off or away.
+pub fn is_laptop() -> bool {
+    fs::read_dir(POWER).into_iter().flatten().flatten().any(|supply| {
+        let read = |name: &str| fs::read_to_string(supply.path().join(name)).unwrap_or_default();
+        read("type").trim() == "Battery" && read("scope").trim() != "Device" && read("present").trim() != "0"
+    })
+}
+
 /// Whether NetworkManager considers the network metered. Without NetworkManager, nothing is postponed.
 pub fn is_metered() -> bool {
     let name = "org.freedesktop.NetworkManager";

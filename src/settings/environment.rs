@@ -19,6 +19,7 @@ pub const VARIABLES: &[(&str, &str)] = &[
     ("LIFEBOAT_PASSPHRASE", "The repository's passphrase itself."),
     ("LIFEBOAT_PASSPHRASE_FILE", "A file whose first line is the passphrase, as with --passphrase-file."),
     ("LIFEBOAT_PASSPHRASE_COMMAND", "A command that prints the passphrase, as with --passphrase-command."),
+    ("LIFEBOAT_TASK", "Set by `schedule run` to the name of its task: nobody sees this command fail."),
     ("LIFEBOAT_PARITY", "How much parity new data gets: on, off, or a percentage such as 10%."),
     ("LIFEBOAT_CACHE_DIR", "Where the local index and catalogue are kept, as with --cache-dir."),
     ("LIFEBOAT_STATE_DIR", "Where pinned fingerprints and journals are kept, as with --state-dir."),

@@ -14,6 +14,7 @@ use crate::inventory::Inventory;
 use crate::inventory::cover::Jobs;
 use crate::oversight::inventory::jobs;
 use crate::schedule::calendar::{Calendar, EXPECTED};
+use crate::schedule::later::is_laptop;
 use crate::settings::model::{JobSettings, Settings};
 use crate::settings::retention::RetentionSettings;
 use crate::settings::{self, HOOK_FILE, MARK};
@@ -33,6 +34,8 @@ use crate::text::escape;
 /// The answer that stands for the whole machine.
 const MACHINE: &str = "machine";
 const USUAL_SCHEDULE: &str = "daily 02:17";
+/// A week away, with both weekends.
+const LAPTOP_RPO_HOURS: u64 = 10 * 24;
 pub const NEVER: &str = "never";
 
 pub struct Answers {
@@ -49,6 +52,7 @@ pub struct Answers {
     rules: String,
     recipients: Recipients,
     schedule: String,
+    is_laptop: bool,
     /// The lines for retention and schedule, which every job gets.
     upkeep: String,
     /// The database servers and projects that are saved too.
@@ -156,9 +160,22 @@ impl Answers {
         if schedule != NEVER {
             upkeep += &format!("schedule = {}\n", quoted(&schedule));
         }
+        let is_laptop = request.laptop || is_laptop();
         let (path, proposal) = (path.to_owned(), Proposal::default());
-        let mut answers =
-            Self { path, url, key, rights, joined, sources, rules, recipients, schedule, upkeep, proposal };
+        let mut answers = Self {
+            path,
+            url,
+            key,
+            rights,
+            joined,
+            sources,
+            rules,
+            recipients,
+            schedule,
+            is_laptop,
+            upkeep,
+            proposal,
+        };
         let (jobs, upkeep) = (&answers.jobs(context)?, answers.upkeep.clone());
         let (databases, declined) = (Some(Vec::new()), BTreeSet::new());
         answers.proposal =
@@ -186,6 +203,27 @@ impl Answers {
 
     pub fn has_recipients(&self) -> bool {
         !matches!(self.recipients, Recipients::Nobody)
+    }
+
+    fn rpo(&self) -> Option<String> {
+        let hours = Calendar::parse(&self.schedule).ok()?.overdue_hours();
+        Some(if self.is_laptop {
+            format!("{}d", (hours + LAPTOP_RPO_HOURS).saturating_sub(24).max(LAPTOP_RPO_HOURS) / 24)
+        } else {
+            format!("{hours}h")
+        })
+    }
+
+    /// A sentence about the schedule and its alarm.
+    pub fn rhythm(&self) -> Option<String> {
+        let check = match self.recipients {
+            Recipients::Hook { kind: "healthchecks", .. } => {
+                " Give the check that period, and a grace time of 2 hours or more."
+            }
+            _ => "",
+        };
+        let whose = if self.is_laptop { ", as suits a laptop" } else { "" };
+        Some(format!("Backups run {}, and are overdue after {}{whose}.{check}", self.schedule, self.rpo()?))
     }
 
     pub fn is_scheduled(&self) -> bool {
@@ -246,12 +284,11 @@ impl Answers {
             }
         };
         text.push_str(&self.proposal.text);
-        let hours = Calendar::parse(&self.schedule).map(|calendar| calendar.overdue_hours());
-        let rpo = hours.map(|hours| format!("rpo = \"{hours}h\"\n")).unwrap_or_default();
+        let rpo = self.rpo().map(|rpo| format!("rpo = \"{rpo}\"\n")).unwrap_or_default();
         // Only reading finds a bad sector while parity can still mend it. A bucket charges for that.
         let reading = if Scheme::of(&self.url).is_bucket() { "" } else { "verified_within = \"90d\"\n" };
-        let checks =
-            line(Role::Maintainer, "check_every = \"7d\"\n").to_owned() + line(Role::Restorer, reading);
+        let every = if self.is_laptop { "check_every = \"30d\"\n" } else { "check_every = \"7d\"\n" };
+        let checks = line(Role::Maintainer, every).to_owned() + line(Role::Restorer, reading);
         // Writing to a string cannot fail, here and below.
         let _ =
             write!(text, "\n[objectives]\n{rpo}{checks}{}", line(Role::Restorer, "drill_every = \"90d\"\n"));
@@ -332,6 +369,11 @@ pub fn refuse_changes(request: &Request, path: &Path, context: &Context) -> Resu
             "--point-in-time",
             request.point_in_time.is_none()
                 || jobs().flat_map(|job| &job.database).any(|one| one.point_in_time.is_some()),
+        ),
+        (
+            "--laptop",
+            !request.laptop
+                || settings.objectives.rpo.is_none_or(|rpo| rpo.as_secs() >= LAPTOP_RPO_HOURS * 3600),
         ),
         ("--schedule", request.schedule.as_ref().is_none_or(runs)),
     ];

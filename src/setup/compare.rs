@@ -82,7 +82,7 @@ pub fn compare(context: &Context) -> Result<(), Failure> {
             format::size(FILE_MAX_BYTES)
         ),
     };
-    context.output.note(&format!("\n{text}"));
+    context.output.note(&text);
     Ok(atomic_write(&mark(&state), b"")?)
 }
 

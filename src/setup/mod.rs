@@ -69,6 +69,7 @@ pub struct Request {
     pub kit: Option<PathBuf>,
     pub dump_databases: bool,
     pub point_in_time: Option<String>,
+    pub laptop: bool,
     pub no_kit: bool,
     pub yes: bool,
     pub key: KeyArgs,
@@ -128,6 +129,8 @@ pub fn set_up(request: &Request, context: &Context) -> Result<SetUp, Failure> {
     };
     let (table, missing) = (propose::table(&jobs, &inventory, context), jobs.missing(&inventory));
     let new_text = answers.as_ref().map(Answers::configuration).or(addition.map(|it| it.proposal.text));
+    // Somebody who is asked for consent sees what will be written.
+    let new_text = new_text.filter(|_| context.output.verbose > 0 || !request.yes);
     let shown =
         new_text.map(|text| listing(&path, &text)).into_iter().chain(Some(table).filter(|it| !it.is_empty()));
     shown.for_each(|text| context.output.note(&text));
@@ -157,6 +160,12 @@ pub fn set_up(request: &Request, context: &Context) -> Result<SetUp, Failure> {
             titles => format!("set up. NOT covered, or only in part: {titles}"),
         };
         context.output.note(&format!("\nThis machine is {how}. `lifeboat status{option}` shows its state."));
+        if request.no_kit && steps.iter().any(|step| matches!(step.work, Work::Repository(..))) {
+            context.output.note(
+                "There is no kit. Keep a copy of the key elsewhere: without it, nothing can be restored.",
+            );
+        }
+        answers.iter().filter_map(Answers::rhythm).for_each(|text| context.output.note(&text));
         if restic.is_some() && is_whole {
             context.output.note("restic is unchanged: end its timer, and keep its repository until `lifeboat check --read-data` has \
                  passed.");
@@ -233,7 +242,9 @@ fn is_agreed(
 ) -> Result<bool, Failure> {
     let mut text = "To do:\n".to_owned();
     steps.iter().for_each(|step| text.push_str(&format!("  - {}\n", escape::text(&step.what))));
-    context.output.note(text.trim_end());
+    if context.output.verbose > 0 || !request.yes {
+        context.output.note(text.trim_end());
+    }
     let settings = context.settings()?;
     let beside_new = |step: &Step| {
         let Work::Repository(name, _) = &step.work else { return None };
@@ -286,6 +297,9 @@ fn work_through(
             continue;
         }
         let context = configured();
+        if context.output.verbose == 0 {
+            context.output.note(&format!("- {}", escape::text(&step.what)));
+        }
         match step.run(passphrase, &context) {
             Ok(is_complete) => {
                 is_whole &= is_complete;

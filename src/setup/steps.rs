@@ -282,13 +282,12 @@ impl Step {
             }
             Work::Schedule => {
                 leave_note(UNTRIED, "", context)?;
-                let installed =
-                    run(["schedule", "install"].map(Into::into).to_vec(), Input::Nothing, context);
+                let installed = run_quietly(&["schedule", "install"], context);
                 return installed.map_err(|failure| failure.hint("`--schedule never` leaves this step out"));
             }
             Work::Message => {
                 expect_secrets(context)?;
-                run(["notify", "test", "operator"].map(Into::into).to_vec(), Input::Nothing, context)
+                run_quietly(&["notify", "test", "operator"], context)
                     .map_err(|failure| failure.hint("check the channel in the configuration"))?;
                 atomic_write(&context.state_dir()?.join(FIRST_MESSAGE), b"")?;
             }
@@ -327,14 +326,29 @@ fn init(mut words: Vec<OsString>, context: &Context) -> Result<(), Failure> {
     announce(&words, context);
     words.push("--no-next".into());
     let finished = compare::done(call(words, Input::Nothing, false, context)?, "init")?;
-    let printed = finished.text() + &finished.stderr_tail;
-    printed.lines().for_each(|line| context.output.note(line));
+    let printed =
+        if context.output.verbose > 0 { finished.text() } else { String::new() } + &finished.stderr_tail;
+    printed.lines().filter(|line| !line.is_empty()).for_each(|line| context.output.note(line));
     Ok(())
 }
 
 fn announce(words: &[OsString], context: &Context) {
     let shown: Vec<String> = words.iter().map(escape::path).collect();
-    context.output.note(&format!("\n$ lifeboat {}", shown.join(" ")));
+    context.output.detail(&format!("\n$ lifeboat {}", shown.join(" ")));
+}
+
+/// Like `run`, but without `--verbose` it shows only warnings.
+fn run_quietly(words: &[&str], context: &Context) -> Result<bool, Failure> {
+    let all = words.iter().map(OsString::from);
+    if context.output.verbose > 0 {
+        return run(all.collect(), Input::Nothing, context);
+    }
+    let finished = compare::done(
+        call(all.chain(["--quiet".into()]).collect(), Input::Nothing, false, context)?,
+        words[0],
+    )?;
+    finished.stderr_tail.lines().for_each(|line| context.output.log(line));
+    Ok(true)
 }
 
 fn run(words: Vec<OsString>, input: Input<'_>, context: &Context) -> Result<bool, Failure> {

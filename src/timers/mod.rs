@@ -6,6 +6,7 @@ pub mod crontab;
 pub mod install;
 pub mod installed;
 pub mod last_valid;
+mod missed;
 pub mod needs;
 pub mod place;
 pub mod start;

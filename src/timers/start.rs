@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process;
 use std::time::Duration;
 
-use crate::app::context::{Context, RepositoryChoice};
+use crate::app::context::{Context, ON_TRIAL, RepositoryChoice};
 use crate::app::disks;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
@@ -24,6 +24,7 @@ use crate::store::directory_of;
 use crate::store::error::StoreError;
 use crate::sys::error::SysError;
 use crate::text::escape;
+use crate::timers::missed::History;
 use crate::timers::place::Place;
 use crate::timers::tasks::tasks;
 use crate::timers::{Request, activity, last_valid, look_after_watch, repository_of, resolve};
@@ -57,14 +58,24 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
     place.iter().for_each(|place| look_after_watch(place, context));
     let choice = repository_of(&task, context)?;
     disks::remember(context, &choice);
-    if name != WATCH
-        && let Some(why) = reason_to_wait(choice, context)
-    {
-        return postpone(&task, &why, context);
+    let (history, all) = (History::read(context)?, tasks(context)?);
+    if name == WATCH {
+        for (other, place) in all.iter().filter(|other| other.name != WATCH).zip(place.iter().cycle()) {
+            history
+                .make_up(other, place, context)
+                .unwrap_or_else(|failure| context.output.warning(failure.message()));
+        }
+    } else if task.words[0] == "drill" && all.iter().any(|other| history.is_catching_up(other, context)) {
+        // It would find the data too old.
+        return postpone(&task, "a missed backup comes first", &history, context);
+    } else if is_on_battery(Path::new(POWER)) && !is_pressing(&task, &history, context)? {
+        return postpone(&task, "this machine is on battery", &history, context);
+    } else if let Some(why) = reason_to_wait(choice, context) {
+        return postpone(&task, &why, &history, context);
     }
     let program = environment::own_program()?;
     let mut command = process::Command::new(&program);
-    command.args(&task.words);
+    command.args(&task.words).env("LIFEBOAT_TASK", name);
     if let Some(path) = settings::locate(context.global.config.as_deref(), &context.environment) {
         command.env("LIFEBOAT_CONFIG", path);
     }
@@ -72,14 +83,26 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
     Err(SysError::at("run", &program, command.exec()).into())
 }
 
+/// Whether a task runs even on battery: it has waited for a day, would soon miss its objective, or is being tried by `setup`.
+fn is_pressing(task: &Task, history: &History, context: &Context) -> Result<bool, Failure> {
+    let settings = context.settings()?;
+    let limit = task
+        .job()
+        .and_then(|job| settings.job[job].overdue_after())
+        .map_or(u64::MAX, |limit| limit.as_secs());
+    let spare_seconds = limit.saturating_sub(task.calendar.overdue_hours() * 3600).min(86_400) as i64;
+    Ok(history.lag_seconds(task) > spare_seconds - 3600 || context.state_dir()?.join(ON_TRIAL).exists())
+}
+
 /// Exits with "not now", or reports a failure if the job's last backup is too old.
-fn postpone(task: &Task, why: &str, context: &Context) -> CommandResult {
+fn postpone(task: &Task, why: &str, history: &History, context: &Context) -> CommandResult {
     if let Some(job) = task.job() {
         let now = context.clock.now();
         let record = Records::open(&context.state_dir()?).expected("backup", job, now)?;
         let age_seconds = now.seconds - record.done_at().unwrap_or(record.known_since).seconds;
         let limit = context.settings()?.job[job].overdue_after();
-        if limit.is_some_and(|limit| age_seconds.unsigned_abs() > limit.as_secs()) {
+        let late_seconds = limit.and_then(|limit| age_seconds.unsigned_abs().checked_sub(limit.as_secs()));
+        if late_seconds.is_some_and(|late| !history.awake.excuses(now.seconds - late as i64, false, now)) {
             let text = format!("{why}, and {job} has not been backed up for {}", span(age_seconds));
             let result = Err(Failure::new(ErrorKind::Failed, text));
             let repository = Some(task.repository.clone());
@@ -93,9 +116,6 @@ fn postpone(task: &Task, why: &str, context: &Context) -> CommandResult {
 }
 
 fn reason_to_wait(mut choice: RepositoryChoice, context: &Context) -> Option<String> {
-    if is_on_battery(Path::new(POWER)) {
-        return Some("this machine is on battery".into());
-    }
     let remote: Vec<String> =
         choice.urls().filter(|url| directory_of(url).is_none()).map(str::to_owned).collect();
     let has_disk = choice.urls().filter_map(directory_of).any(|dir| !disks::is_away(context, &dir));

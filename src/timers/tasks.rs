@@ -14,6 +14,7 @@ use crate::health::objectives::Objectives;
 use crate::oversight::health;
 use crate::schedule::calendar::{Calendar, FORGET_DAILY, FORGET_WEEKLY, within};
 use crate::schedule::files::{Rights, Task, WATCH};
+use crate::schedule::later::is_laptop;
 use crate::settings::fleet::FleetSettings;
 use crate::settings::model::{Job, JobSettings};
 use crate::settings::repository::RepositorySettings;
@@ -67,13 +68,14 @@ pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
         }
     }
     // Schedule `watch` too, because a task that never starts cannot report its own failure. Without a channel
-    // it still keeps the view of other hosts fresh, for monitors.
+    // it still keeps the view of other hosts fresh, for monitors, and continues what a laptop's shutdown has cut off.
     let has_others = || {
         let knowledge = health::knowledge(context, false);
         knowledge.is_ok_and(|knowledge| names.iter().any(|name| health::has_others(&knowledge, name)))
     };
+    let is_portable = is_laptop() && settings.objectives.rpo.is_some();
     let first = first.as_deref().or(names.first().copied());
-    if let Some(first) = first.filter(|_| !settings.channel.is_empty() || has_others()) {
+    if let Some(first) = first.filter(|_| !settings.channel.is_empty() || is_portable || has_others()) {
         let words = ["watch", "--once"].map(str::to_owned).to_vec();
         let mut watch = task(context, (WATCH.into(), words), first, "hourly".into(), false)?;
         for name in names.iter().filter(|name| **name != first) {

@@ -40,7 +40,7 @@ fn run_each(context: &Context) -> Result<Trial, Failure> {
         let (what, said) = (format!("{} in the environment of {scheduler}", task.name), said.trim());
         let is = |kind: ErrorKind| ending == Ending::Exited(kind.exit_status().into());
         if ending == Ending::Exited(0) {
-            context.output.note(&format!("\n{what}: done"));
+            context.output.note(&format!("{what}: done"));
         } else if is(ErrorKind::Partial) || is(ErrorKind::Degraded) {
             context.output.warning(&format!("{what} was done only in part: {}", said.replace('\n', "; ")));
             worst = worst.max(Trial::Partial);

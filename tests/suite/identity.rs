@@ -302,7 +302,7 @@ fn a_quarter_of_the_files_that_turn_into_noise_behind_their_sizes_and_times_mark
         fs::write(path(number), noise(3000, number)).unwrap();
         fs::File::open(path(number)).unwrap().set_modified(time).unwrap();
     }
-    assert!(site.ends(0, "backup files").stderr.contains("5 of 20 files have other contents"));
+    assert!(site.ends(0, "backup files").stderr.contains("5 files were replaced by noise"));
     assert!(site.ends(0, "snapshots --json").stdout.contains("\"suspicion\":\"disguised\""));
     (0..2).for_each(|_| drop(site.ends(0, "backup files")));
     assert!(site.ends(0, "forget --keep-last 1 --prune").stdout.contains("before a mass change"));
@@ -314,7 +314,11 @@ fn a_quarter_of_the_files_that_turn_into_noise_behind_their_sizes_and_times_mark
     site.ends(0, &format!("rescue --target back {before}"));
     assert_eq!(fs::read_to_string(site.0.path(format!("back{}", path(0).display()))).unwrap(), oldest.stdout);
     if are_there(&["faketime"]) {
-        for (later, stays) in [("+29d", true), ("+31d", false)] {
+        for (later, stays) in [("+90d", true), ("+29d", true), ("+31d", false)] {
+            if later == "+29d" {
+                site.ends(0, "notify ack");
+                site.ends(0, "backup files");
+            }
             let run = site.through(&["faketime", "-f", later], "admin", 0, "forget --keep-last 1 --dry-run");
             assert_eq!(run.stdout.contains("before a mass change"), stays, "{run:?}");
         }

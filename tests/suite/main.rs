@@ -52,6 +52,7 @@
 //! - `fleet`: many hosts join one repository, and one machine knows how each of them stands
 //! - `notify`: people are told, by real peers
 //! - `alarms`: each arrives once, in the form that its service takes, and the digest daily
+//! - `year`: which days of a server and a laptop reach a person
 //! - `mass_change`: what ransomware does is noticed and marked, and ordinary days are not
 //! - `pages`: they fit a telephone, and claim only what is so
 //! - `credentials`: each way by which credentials come, with services on loopback
@@ -215,6 +216,7 @@ mod vectors;
 mod verifying;
 mod versity;
 mod world;
+mod year;
 mod zoo_mysql;
 mod zoo_redis;
 mod zoo_sqlite;

@@ -1,76 +1,103 @@
 //! What ransomware does to a source is noticed and marked, and what ordinary days do is not.
 
 use std::fs;
-
-use lifeboat::base::time::Timestamp;
-use lifeboat::health::change::{measure, suspicion};
-use lifeboat::health::record::{Attempt, Record};
-use lifeboat::notify::event::Outcome;
-use lifeboat::repo::snapshot::{Statistics, Suspicion};
+use std::ops::Range;
 
 use crate::kit::{Site, document};
 use crate::notify::Hook;
 use crate::program::finish;
 use crate::world::noise;
 
-/// A backup: all files and the changed ones; all MiB and the new ones; the percentage of those that is stored.
-type Night = (u64, u64, u64, u64, u64);
+/// Writes the files `numbers` below `www`; `{}` in `name` stands for the number.
+fn write(site: &Site, name: &str, numbers: Range<u64>, contents: fn(u64) -> Vec<u8>) {
+    for number in numbers {
+        let path = site.world.path("www").join(name.replace("{}", &number.to_string()));
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, contents(number)).unwrap();
+    }
+}
 
-/// The verdicts on one backup a day.
-fn judged(nights: &[Night]) -> Vec<Option<Suspicion>> {
-    let mut record = Record::new("backup", "home", Timestamp::default());
-    let judge = |(day, &(files, changed, all, new, percent)): (usize, &Night)| {
-        let counts = Statistics {
-            files_changed: changed,
-            files_unmodified: files - changed,
-            total_bytes: all << 20,
-            new_bytes: new << 20,
-            stored_bytes: (new << 20) * percent / 100,
-            ..Statistics::default()
-        };
-        let found = suspicion(&record, &counts).map(|(sign, _)| sign);
-        let (began, figures) =
-            (Timestamp { seconds: day as i64 * 86_400, nanos: 0 }, measure(Some(&record), &counts));
-        let (host, message) = (String::new(), String::new());
-        record.add(Attempt {
-            host,
-            began,
-            ended: began,
-            outcome: Outcome::Ok,
-            exit_status: 0,
-            message,
-            figures,
-        });
-        found
-    };
-    nights.iter().enumerate().map(judge).collect()
+fn letter(number: u64) -> Vec<u8> {
+    format!("Dear customer {number},\n").repeat(200).into_bytes()
+}
+
+fn ciphertext(number: u64) -> Vec<u8> {
+    noise(4000, 1000 + number)
+}
+
+fn remove(site: &Site, folder: &str) {
+    fs::remove_dir_all(site.world.path("www").join(folder)).unwrap();
+}
+
+fn back_up(site: &Site) -> serde_json::Value {
+    document(&site.ok(&["backup", "www", "--json"]))
+}
+
+/// A site that has backed up 60 letters and 20 files of an encrypted vault, and that snapshot.
+fn office() -> (Site, String) {
+    let site = Site::new();
+    remove(&site, "");
+    write(&site, "letters/{}", 0..60, letter);
+    write(&site, "vault/{}", 100..120, ciphertext);
+    let id = back_up(&site)["snapshot"].as_str().unwrap()[..8].to_owned();
+    (site, id)
 }
 
 #[test]
-fn each_kind_of_source_has_its_usual_nights_and_its_suspicious_ones() {
-    use Suspicion::{Incompressible, ManyBytes, ManyFiles, Shrunk};
-    let (office, images) = ((1000, 60, 900, 9, 40), (8, 2, 8000, 90, 100));
-    let (tables, dump) = ((40, 30, 500, 300, 25), (1, 1, 200, 200, 100));
-    for (what, usual, last, expected) in [
-        ("a busy day", office, (1000, 290, 900, 40, 45), None),
-        ("photos are added", office, (1050, 60, 2900, 2005, 100), None),
-        ("lost packs are stored again", office, (1000, 0, 900, 900, 40), None),
-        ("all is encrypted", office, (1000, 900, 900, 850, 100), Some(ManyFiles)),
-        ("a folder is encrypted", office, (1000, 80, 900, 80, 100), Some(Incompressible)),
-        ("half is gone", office, (499, 0, 400, 0, 0), Some(Shrunk)),
-        ("a new image", images, (9, 3, 12_000, 4090, 100), None),
-        ("images are encrypted", images, (8, 8, 8000, 8000, 100), Some(ManyBytes)),
-        ("images are deleted", images, (2, 0, 2000, 0, 0), Some(Shrunk)),
-        ("tables change as always", tables, (40, 40, 500, 480, 25), None),
-        ("tables are encrypted", tables, (40, 40, 500, 500, 100), Some(Incompressible)),
-        ("a compressed dump", dump, (1, 1, 210, 210, 100), None),
-    ] {
-        let first = (usual.0, usual.0, usual.2, usual.2, usual.4);
-        let found = judged(&[&[first][..], &[usual; 6], &[last]].concat());
-        // The second backup has nothing to be compared with but the first.
-        assert_eq!((&found[2..7], found[7]), (&[None; 5][..], expected), "{what}");
+fn only_a_loss_of_contents_marks_a_snapshot() {
+    type Case = (&'static str, Option<&'static str>, fn(&Site));
+    let cases: [Case; 9] = [
+        ("moved", None, |site| {
+            fs::rename(site.world.path("www/letters"), site.world.path("www/done")).unwrap()
+        }),
+        ("edited", None, |site| write(site, "letters/{}", 0..60, |number| letter(number + 500))),
+        ("the vault is used", None, |site| {
+            write(site, "vault/{}", 100..150, |number| ciphertext(number + 500))
+        }),
+        ("excluded", None, |site| {
+            let run = site.ok(&["backup", "www", "--exclude", "letters"]);
+            assert!(!run.stderr.contains("deleted"), "{run:?}");
+        }),
+        ("encrypted", Some("incompressible"), |site| write(site, "letters/{}", 0..12, ciphertext)),
+        ("encrypted under other names", Some("incompressible"), |site| {
+            remove(site, "letters");
+            write(site, "x/y{}", 0..60, ciphertext);
+        }),
+        ("scrambled", Some("many-files"), |site| {
+            write(site, "letters/{}", 0..30, |number| letter(number).iter().map(|byte| byte ^ 0xaa).collect())
+        }),
+        ("replaced by a note", Some("many-files"), |site| {
+            write(site, "letters/{}", 0..30, |_| b"Pay!".into())
+        }),
+        ("deleted", Some("shrunk"), |site| remove(site, "letters")),
+    ];
+    for (what, sign, change) in cases {
+        let (site, _) = office();
+        change(&site);
+        assert_eq!(back_up(&site)["suspicion"].as_str(), sign, "{what}");
     }
-    assert_eq!(judged(&[dump, dump]), [None, None]);
+}
+
+#[test]
+fn slow_encryption_names_the_snapshot_before_its_start_which_stays_until_it_is_acknowledged() {
+    let (site, sound) = office();
+    for night in 0..4 {
+        write(&site, "letters/{}", 5 * night..5 * night + 5, ciphertext);
+        assert_eq!(back_up(&site)["suspicion"].is_string(), night == 3);
+        site.ok(&["forget", "--keep-last", "1", "--prune"]);
+    }
+    assert!(back_up(&site).get("sound_until").is_some());
+    let problems = || document(&site.ok(&["status", "--json"]))["problems"].to_string();
+    assert!(problems().contains(&format!("the last snapshot before it is {sound}")), "{}", problems());
+    site.ok(&["rescue", "web1/www", "--before", "mass-change", "--target", "back"]);
+    let first = site.world.path(format!("back{}", site.world.path("www/letters/0").display()));
+    assert_eq!(fs::read(first).unwrap(), letter(0));
+    site.ok(&["notify", "ack", "www"]);
+    assert!(!problems().contains("mass-change"), "{}", problems());
+    assert!(back_up(&site).get("sound_until").is_none());
+    write(&site, "letters/{}", 40..60, ciphertext);
+    back_up(&site);
+    assert!(problems().contains("mass-change"), "the next attack is news");
 }
 
 #[test]
@@ -98,10 +125,10 @@ fn a_few_large_files_that_are_encrypted_mark_their_snapshot_and_the_list_names_t
 }
 
 #[test]
-fn the_machine_that_watches_a_host_passes_its_mass_change_on_once() {
+fn the_machine_that_watches_a_host_passes_its_mass_change_on_once_and_then_its_end() {
     let (site, hook) = (Site::new(), Hook::start());
-    for contents in ["old", "encrypted"] {
-        (0..200).for_each(|number| fs::write(site.world.path(format!("www/{number}")), contents).unwrap());
+    for contents in [letter, ciphertext, ciphertext] {
+        write(&site, "{}", 0..20, contents);
         site.ok(&["backup", "--all"]);
     }
     let text = format!(
@@ -110,10 +137,15 @@ fn the_machine_that_watches_a_host_passes_its_mass_change_on_once() {
         hook.url()
     );
     fs::write(site.world.path("admin.toml"), text).unwrap();
-    for _ in 0..2 {
+    let watch = || {
         let mut command = site.world.sandbox.command(&["watch", "--once", "--config", "admin.toml"]);
         command.env("LIFEBOAT_STATE_DIR", site.world.path("admin-state"));
         assert_eq!(finish(command).status, Some(0));
-    }
-    assert_eq!(hook.subjects(), ["web1: mass-change of www is far greater than usual"]);
+        hook.subjects()
+    };
+    let subject = "web1: mass-change of www: contents were destroyed";
+    assert_eq!([watch(), watch()], [[subject]; 2]);
+    site.ok(&["notify", "ack", "www"]);
+    back_up(&site);
+    assert_eq!(watch(), [subject, &format!("Resolved: {subject}")]);
 }

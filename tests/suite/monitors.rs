@@ -102,18 +102,6 @@ fn the_page_needs_nothing_beside_it_and_shows_every_job() {
 }
 
 #[test]
-fn a_backup_of_a_source_that_changed_altogether_raises_an_alarm() {
-    let world = world("rpo = '1d'");
-    assert_eq!(run(&world, &["backup", "home"]).status, Some(0));
-    assert_eq!(run(&world, &["backup", "home"]).stderr, "");
-    (0..200).for_each(|number| fs::write(world.path(format!("home/{number}")), "encrypted").unwrap());
-    let changed = run(&world, &["backup", "home"]);
-    assert!(changed.stderr.contains("200 of 200 files are new or changed; usually, 0 are"), "{changed:?}");
-    let status = run(&world, &["status"]).stdout;
-    assert!(status.contains("lifeboat diff latest@web1/home~1 latest@web1/home\n"), "{status}");
-}
-
-#[test]
 #[ignore = "system"]
 fn prometheus_scrapes_the_metrics_and_fires_backup_overdue() {
     if !are_there(&["prometheus", "promtool"]) {

@@ -203,7 +203,8 @@ fn damage_that_reading_packs_found_is_not_over_because_a_check_looked_less_close
     fs::write(&pack, &whole).unwrap();
     assert_eq!(run(&world, &["check", "--read-data"]).status, Some(0));
     let subjects = hook.subjects();
-    assert!(subjects.len() == 2 && subjects[1].starts_with("Resolved: "), "{subjects:?}");
+    assert!(subjects.len() == 3 && subjects[1].starts_with("Resolved: "), "{subjects:?}");
+    assert!(subjects[2].ends_with("the disk of main may be failing"), "{subjects:?}");
 }
 
 #[test]

@@ -703,6 +703,8 @@ fn a_job_without_a_backup_makes_the_drill_partial_and_the_others_are_drilled() {
     let new = "[job.new]\nsources = 'source'\nschedule = 'hourly'\n";
     fs::write(world.path("lifeboat.toml"), format!("{CONFIGURATION}{new}")).unwrap();
     said(&world, "drill", 2);
+    assert!(!said(&world, "status", 0).contains("lifeboat drill"), "whoever typed it has seen it fail");
+    said(&world, "schedule run drill-main", 2);
     assert!(said(&world, "status", 0).contains("lifeboat drill --repo main"));
     said(&world, "backup home", 0);
     for line in ["drill", "schedule run drill-main"] {

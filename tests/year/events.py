@@ -98,7 +98,9 @@ def disk_briefly_away(m):
 
 
 def host_renamed(m):
+    """The old kit would rescue the old name, so it is renewed."""
     socket.sethostname(f"ark{m.days}")
+    assert m.run("lifeboat kit create --output /root/kit.tar").returncode == 0, "the kit cannot be renewed"
     renamed = m.now
     while m.now < renamed + m.rpo:
         yield

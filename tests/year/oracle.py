@@ -58,6 +58,8 @@ class Oracle:
 
     def problems(self):
         done = self.m.run("lifeboat status --json")
+        if done.returncode == 2 and CONFIG.name in done.stdout:  # It names the mistake instead of a list.
+            return [{"kind": "configuration", "about": CONFIG.name, "text": done.stdout, "command": ""}]
         try:
             listed = json.loads(done.stdout)["problems"]
         except (ValueError, KeyError):

@@ -16,12 +16,12 @@ use crate::base::role::Role;
 use crate::cli::commands::replica::status;
 use crate::cli::values::{Subset, parse_subset};
 use crate::crypto::derive::random_bytes;
+use crate::health::kind::Kind;
 use crate::health::record::Figures;
 use crate::maintain::check::report::CheckReport;
 use crate::maintain::check::{self, CheckOptions, ReadData, check};
-use crate::notify::alarm::advice;
-use crate::notify::event::{Outcome as EventOutcome, Severity};
 use crate::notifying::{self, Activity};
+use crate::oversight::alarms;
 use crate::oversight::logs;
 use crate::repo::census::take;
 use crate::repo::open::Repository;
@@ -34,7 +34,6 @@ use crate::store::replicas::compare::Depth;
 use crate::store::replicas::status::ReplicaState;
 use crate::sys::parallel;
 use crate::text::escape;
-use crate::text::format;
 
 /// Look for damage in the repository
 ///
@@ -147,7 +146,12 @@ struct Document<'a> {
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let mut activity = Activity::of_repository("check", &context.repository(None)?);
     let looked = look(args, context, &mut activity);
-    announce(args, context, &activity, looked)
+    let result = announce(args, context, &activity, looked);
+    if matches!(result, Ok(Outcome::Done)) {
+        // A check that parity has saved succeeds, so the failing disk needs an alarm of its own.
+        alarms::raise(context, Kind::DiskFailing);
+    }
+    result
 }
 
 /// Checks the repository for `repair`: all but the packs, and after a repair those known to be damaged.
@@ -241,9 +245,7 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     let indexed = repository.load_index()?;
     let mut report = examine(context, &indexed, &options)?;
     if args.mend && !report.lacks_key {
-        let done = mending::after_check(context, &indexed, &mut report, options.until)?;
-        let replaced = indexed.repository().client().watch().replaced();
-        tell_of_mending(context, activity, done.mended.union(&replaced).count() as u64);
+        mending::after_check(context, &indexed, &mut report, options.until)?;
     }
     let is_accepted = remember(args, context, &indexed, &mut report)?;
     remember_readings(args, context, indexed.repository(), &mut report);
@@ -280,25 +282,6 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
         compared => compared,
     };
     Ok((report.failure().map_or(compared, Outcome::Told), report.is_of_contents()))
-}
-
-/// A check that has mended everything succeeds, so the failing disk needs a message of its own.
-fn tell_of_mending(context: &Context, activity: &Activity, count: u64) {
-    if count == 0 {
-        return;
-    }
-    let count = format::counted(count, "damaged object", "damaged objects");
-    let (matter, says) = (Some(format!("{}/disk", activity.name)), Some(format!("has mended {count}")));
-    let text = advice(
-        "Nothing is lost by this, but a disk that needs mending should be replaced.",
-        "lifeboat man parity",
-    );
-    notifying::tell(
-        context,
-        &Activity { matter, says, severity: Some(Severity::Warning), ..activity.clone() },
-        EventOutcome::Notice,
-        &text,
-    );
 }
 
 fn examine(

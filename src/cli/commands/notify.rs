@@ -1,5 +1,6 @@
 //! `lifeboat notify`: tests channels, manages the outbox, acknowledges events, and drills the contact list.
 
+mod ack;
 mod call_tree;
 mod digest;
 mod outbox;
@@ -15,14 +16,14 @@ use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::base::saved;
-use crate::notify::entry::{Acknowledgement, Entry, State};
+use crate::notify::entry::{Entry, State};
 use crate::notify::error::NotifyError;
 use crate::notify::event::{Event, Outcome as EventOutcome, Severity};
 use crate::notify::model::Rule;
-use crate::notify::notifier::{Notifier, Raised};
+use crate::notify::notifier::Raised;
 use crate::notifying::{self, Notifications};
 use crate::settings::values::parse_duration;
-use crate::text::{escape, format};
+use crate::text::escape;
 
 const OUTBOX_EXAMPLES: &str = examples! {
     "lifeboat notify outbox": "List messages that are waiting or did not arrive.",
@@ -55,12 +56,14 @@ pub enum Command {
         "lifeboat notify flush": "Deliver due messages, and continue escalations.",
     })]
     Flush(FlushArgs),
-    /// Acknowledge an event, which ends its escalation and its reminders
+    /// Acknowledge a problem, which ends its escalation and its reminders
     ///
-    /// You hear of the problem again when it gets worse, and when it is over.
+    /// You hear of the problem again when it gets worse, and when it is over. One that only a person can judge,
+    /// such as a mass change or a failing disk, is closed by this; see lifeboat-alarms(7).
     #[command(after_help = examples! {
         "lifeboat notify ack 3f2a --by anna --note coming":
             "Acknowledge, so that nobody else is called.",
+        "lifeboat notify ack files": "Close the mass change of the job `files`: it was meant, or is dealt with.",
     })]
     Ack(AckArgs),
     /// Send a message of your own
@@ -142,7 +145,7 @@ pub struct FlushArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct AckArgs {
-    /// The event's id, or the beginning of it (default: the only one that nobody has acknowledged)
+    /// The beginning of an event's id, or a problem's name in `status` (default: the only one that nobody has acknowledged)
     #[arg(value_name = "EVENT")]
     pub event: Option<String>,
     /// Your name, as the person who takes care of it (default: your user name)
@@ -214,7 +217,7 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
         Command::Test(args) => test::run(args, context),
         Command::Outbox(args) => outbox::run(args, context),
         Command::Flush(args) => flush(args, context),
-        Command::Ack(args) => ack(args, context),
+        Command::Ack(args) => ack::run(args, context),
         Command::Send(args) => send(args, context),
         Command::Digest(args) => digest::run(args, context),
         Command::CallTree(args) => call_tree::run(args, context),
@@ -241,46 +244,6 @@ fn flush(args: &FlushArgs, context: &Context) -> CommandResult {
     }
     notifying::warn(context, &done);
     Ok(if done.troubles.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Failed) })
-}
-
-/// The single unacknowledged problem; fails if there are none or several.
-fn only_open(notifier: &Notifier<'_>) -> Result<Entry, Failure> {
-    let mut open = notifier.unsettled()?;
-    open.retain(|entry| entry.acknowledged.is_empty());
-    match open.len() {
-        1 => Ok(open.remove(0)),
-        0 => Err(Failure::usage("there is nothing to acknowledge")),
-        _ => {
-            let line = |entry: &Entry| format!("{}: {}", entry.event.id, escape::text(&entry.event.title));
-            let all = open.iter().map(line).collect::<Vec<_>>().join("\n  ");
-            Err(Failure::usage(format!("{} problems are open: name one", open.len())).hint(all))
-        }
-    }
-}
-
-fn ack(args: &AckArgs, context: &Context) -> CommandResult {
-    let notifications = Notifications::open(context)?;
-    let notifier = notifications.notifier()?;
-    let entry = match &args.event {
-        Some(event) => notifier.status(event)?,
-        None => only_open(&notifier)?,
-    };
-    let user = || context.environment.get("USER").map(|user| user.to_string_lossy().into_owned());
-    let by = args.by.clone().or_else(user).unwrap_or_else(|| "somebody".into());
-    let time = notifier.now();
-    let note = args.note.clone();
-    let ack = Acknowledgement { by: by.clone(), time, via: "command".into(), note };
-    let entry = notifier.acknowledge(&entry.event.id, ack)?;
-    if context.output.json {
-        return outbox::document(context, &entry);
-    }
-    let others = entry.acknowledged.len() as u64 - 1;
-    let also = match others {
-        0 => String::new(),
-        count => format!(" (besides {})", format::counted(count, "other", "others")),
-    };
-    context.output.note(&escape::text(&format!("acknowledged by {by}{also}: {}", entry.event.title)));
-    Ok(Outcome::Done)
 }
 
 /// Maximum bytes read from standard input.

@@ -83,7 +83,8 @@ pub struct Args {
     /// Take the newest snapshots until this time, such as the last hour before an attack
     ///
     /// A snapshot that was finished or stored later is skipped, whatever date it bears. Databases with
-    /// `point_in_time` are recovered to this time; without it, to the end of their WAL.
+    /// `point_in_time` are recovered to this time; without it, to the end of their WAL. `mass-change` stands
+    /// for the time of the last snapshot before that alarm; see lifeboat-alarms(7).
     #[arg(long, value_name = "TIME")]
     pub before: Option<String>,
 

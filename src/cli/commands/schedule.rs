@@ -52,7 +52,8 @@ pub enum Command {
     ///
     /// Exit status 14 if this machine is on battery, its network is metered, the repository's server cannot
     /// be reached, or its disk is not mounted; systemd then tries again every quarter of an hour. A backup
-    /// that is overdue fails instead, and people are notified. Otherwise the exit status is that of the task's
+    /// that is overdue runs on battery too; otherwise it fails, and people are notified, unless the machine has
+    /// just been switched on. In all other cases the exit status is that of the task's
     /// command.
     #[command(after_help = examples! {
         "lifeboat schedule run backup-home": "Do what the timer does.",

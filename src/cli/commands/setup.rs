@@ -99,6 +99,10 @@ pub struct Args {
     #[arg(long, value_name = "DURATION", value_parser = window)]
     pub point_in_time: Option<String>,
 
+    /// This machine is often off or away, so allow 10 days without a backup (default: if it has a battery)
+    #[arg(long)]
+    pub laptop: bool,
+
     /// Do not make a kit
     #[arg(long)]
     pub no_kit: bool,
@@ -124,7 +128,7 @@ fn window(text: &str) -> Result<String, String> {
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let mut request = request!(args => Request {
         sources, whole_machine, from_restic, restic_password_file, join, tell, tell_as, mail_server, schedule,
-        kit, dump_databases, point_in_time, no_kit, yes, key, excludes, retention
+        kit, dump_databases, point_in_time, laptop, no_kit, yes, key, excludes, retention
     });
     request.yes |= args.join.is_some() && !terminal::stderr_is_terminal();
     let SetUp { configuration, done, is_whole } = set_up(&request, context)?;

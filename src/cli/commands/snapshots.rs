@@ -1,6 +1,6 @@
 //! `lifeboat snapshots`: lists snapshots.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 
 use crate::app::choosing::{self, FilterArgs};
 use crate::app::context::Context;
@@ -14,7 +14,7 @@ use crate::drill::record::Drill;
 use crate::drill::saved;
 use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::repo::snapshot::choose::{host_of, series};
-use crate::repo::snapshot::{Snapshot, Suspicion};
+use crate::repo::snapshot::{Snapshot, Suspicion, mass_change};
 use crate::rescue::record::{Rehearsal, Verdict};
 use crate::rescue::whole::{fingerprint, name_of};
 use crate::settings::values::parse_snapshot;
@@ -89,26 +89,21 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     Ok(Outcome::Done)
 }
 
-/// Explains the marks of mass changes: of several in a row, the first. `snapshots` must be sorted oldest first.
+/// Explains the marks of mass changes: of several for one loss, the first. `snapshots` must be sorted oldest first.
 fn marks(snapshots: &[Snapshot]) -> Vec<String> {
-    let mut newest: HashMap<String, &Snapshot> = HashMap::new();
-    let mut marks = Vec::new();
-    for snapshot in snapshots {
-        let before = newest.insert(series(snapshot), snapshot);
-        let is_first = before.is_none_or(|before| before.statistics.suspicion.is_none());
-        let what = match snapshot.statistics.suspicion.filter(|_| is_first) {
-            None => continue,
+    let mut jobs: BTreeMap<String, Vec<&Snapshot>> = BTreeMap::new();
+    snapshots.iter().for_each(|one| jobs.entry(series(one)).or_default().push(one));
+    let explain = |[sound, marked]: [&Snapshot; 2]| {
+        let what = match marked.statistics.suspicion {
             Some(Suspicion::Shrunk) => "the source had shrunk",
-            Some(Suspicion::ManyFiles) => "far more files had changed than usual",
-            Some(Suspicion::ManyBytes | Suspicion::Other) => "far more had changed than usual",
             Some(Suspicion::Disguised) => "many files had changed behind their old sizes and times",
-            Some(Suspicion::Incompressible) => "contents had stopped compressing",
+            Some(Suspicion::Incompressible) => "contents had been replaced by noise",
+            _ => "many contents had been replaced",
         };
-        let good =
-            before.map(|one| format!("; the last one before it is {}, {}", one.id.short(), minute(one.time)));
-        marks.push(format!("! mass change in {}: {what}{}", snapshot.id.short(), good.unwrap_or_default()));
-    }
-    marks
+        let (id, before) = (marked.id.short(), sound.id.short());
+        format!("! mass change in {id}: {what}; the last one before it is {before}, {}", minute(sound.time))
+    };
+    jobs.values().flat_map(|own| mass_change::onsets(own)).map(explain).collect()
 }
 
 /// The jobs that are due for a drill, each with the reason. `snapshots` must be sorted oldest first.

@@ -1,6 +1,5 @@
 //! `lifeboat watch`: raises an alarm for missed objectives, and delivers messages when no command runs.
 
-use std::collections::BTreeMap;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -11,12 +10,11 @@ use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
 use crate::health::digest::digest;
-use crate::health::picture::{Goal, Health, Problem};
-use crate::health::{news, screen};
-use crate::notify::event::{Event, Outcome as EventOutcome};
-use crate::notify::model::Rule;
-use crate::notify::notifier::Notifier;
+use crate::health::picture::{Goal, Problem};
+use crate::health::screen;
+use crate::notify::event::Outcome as EventOutcome;
 use crate::notifying::{self, Notifications};
+use crate::oversight::alarms::Channels;
 use crate::oversight::health;
 use crate::settings::values::parse_duration;
 use crate::sys::service::Service;
@@ -28,15 +26,15 @@ const VISIT_EVERY: Duration = Duration::from_secs(900);
 
 /// Raise an alarm when an objective is missed
 ///
-/// Compares this machine's records with [objectives], as `lifeboat status` does: backups, checks and drills
-/// that are overdue, recoveries that took too long, replicas and locks that are missing. Sends one
-/// notification when an objective is missed, and another when it is met again. Also delivers messages
-/// waiting in the outbox, continues escalations, and reports installed tasks that will not start.
+/// Tells the channels of the problems that `lifeboat status` shows: backups, checks and drills that are overdue
+/// or have failed, destroyed contents, a failing disk, an outdated kit, tasks that will not start. Sends one
+/// notification when a problem begins, and another when it is over; see lifeboat-alarms(7). Also delivers
+/// messages waiting in the outbox, and continues escalations.
 ///
 /// With a maintainer's or restorer's key it first queries the repository, and so watches the other hosts
 /// too, each by its own objectives; see lifeboat-fleet(7). Without --once it does that every 15 minutes.
 ///
-/// With --once, the exit status is 5 if there is an alarm.
+/// With --once, the exit status is 5 if there is an alarm for an objective or for the schedule.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat watch": "Run until stopped; a systemd service with Type=notify and WatchdogSec= suits it.",
@@ -72,6 +70,8 @@ struct Document {
     expectations: Vec<Expected>,
     #[serde(skip)]
     schedule: Option<Problem>,
+    #[serde(skip)]
+    problems: Vec<Problem>,
     delivered: usize,
     pending: usize,
 }
@@ -157,7 +157,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
 /// Checks the objectives once, raises alarms for missed ones, and delivers messages.
 fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result<Document, Failure> {
     let notifier = notifications.notifier()?;
-    let now = notifier.now();
+    let (now, channels) = (notifier.now(), Channels::open(context, notifications)?);
     let mut health = health::picture(context, true)?;
     let is_late = |goal: &&Goal| goal.kind == "backup" && goal.is_alarming(now);
     if args.repository && health.goals().iter().any(is_late) {
@@ -166,7 +166,7 @@ fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result
     }
     let goals: Vec<Goal> = health.goals().into_iter().cloned().collect();
     health::warn_if_unheard(context, &health);
-    raise(&health, &notifier, notifications, context)?;
+    channels.follow(&health)?;
     let schedule = timers::watch(context);
     health.problems.extend(schedule.clone());
     notifier.send_digest(&health.host, |open| digest(&health, open))?;
@@ -180,63 +180,10 @@ fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result
         overdue: goals.iter().filter(|goal| goal.recurrence.is_some() && goal.is_alarming(now)).count(),
         expectations: goals.iter().filter_map(|goal| expected(goal, now)).collect(),
         goals,
+        problems: health.problems,
         delivered: done.delivered,
         pending: done.pending,
     })
-}
-
-/// Raises the alarms that are due, and ends those that are over.
-fn raise(
-    health: &Health,
-    notifier: &Notifier<'_>,
-    notifications: &Notifications,
-    context: &Context,
-) -> Result<(), Failure> {
-    let (now, open) = (notifier.now(), open_alarms(notifier)?);
-    let send = |event: Event, rules: Vec<Rule>| notifier.raise(event, &rules.iter().collect::<Vec<_>>());
-    let rules = |job: Option<&String>, repository: Option<&String>| {
-        notifying::rules(context, notifications, job, repository)
-    };
-    // The rules of a job with the same name are the last resort: they may feed this machine's heartbeat.
-    let of_other = |job: Option<&String>, repository: Option<&String>| {
-        rules(None, repository)
-            .and_then(|general| if general.is_empty() { rules(job, None) } else { Ok(general) })
-    };
-    for goal in health.goals() {
-        // What a drill itself has found is ended only by the next drill.
-        let is_of_drill = |alarm: &Event| alarm.kind == "drill" && alarm.details.contains_key("run");
-        let alarm = open.get(&goal.key()).filter(|alarm| !is_of_drill(alarm));
-        let is_open = alarm.is_some_and(|alarm| alarm.outcome == EventOutcome::Missed);
-        if goal.is_alarming(now) || !goal.is_missed && is_open {
-            let own = Some(&goal.name);
-            let of_job =
-                || health.jobs.iter().find(|job| job.goals.contains(goal)).map(|job| &job.repository);
-            let rules = match goal.other {
-                Some(_) => of_other(own, of_job()),
-                None if goal.is_of_job() => rules(own, None),
-                None => rules(None, own),
-            };
-            send(goal.event(now), rules?)?;
-        }
-    }
-    let open: Vec<Event> = open_alarms(notifier)?.into_values().collect();
-    for (event, repository) in news::of_other_hosts(health, &open) {
-        let rules = of_other(event.job.as_ref(), repository)?;
-        send(event, rules)?;
-    }
-    for (event, repository) in news::mass_changes(health) {
-        if notifier.outbox.load(&event.id).is_err() {
-            let rules = of_other(event.job.as_ref(), Some(repository))?;
-            send(event, rules)?;
-        }
-    }
-    Ok(())
-}
-
-/// The alarms that have not ended, by key.
-fn open_alarms(notifier: &Notifier<'_>) -> Result<BTreeMap<String, Event>, Failure> {
-    let open = notifier.outbox.list()?.entries.into_iter().filter(|entry| entry.is_open());
-    Ok(open.map(|entry| (entry.event.key.clone(), entry.event)).collect())
 }
 
 fn show(context: &Context, document: &Document) -> CommandResult {
@@ -245,8 +192,11 @@ fn show(context: &Context, document: &Document) -> CommandResult {
     }
     let now = context.clock.now();
     let missed = document.goals.iter().filter(|goal| goal.is_alarming(now));
-    let problems: Vec<Problem> = missed.map(Problem::from).chain(document.schedule.clone()).collect();
-    // Cron mails all output, so nothing is printed if all is well.
+    // Cron mails all output, so only a terminal gets more than what the exit status counts.
+    let problems: Vec<Problem> = match context.output.width {
+        Some(_) => document.problems.clone(),
+        None => missed.map(Problem::from).chain(document.schedule.clone()).collect(),
+    };
     if problems.is_empty() && context.output.width.is_some() {
         context.output.note("All objectives are met.");
     }

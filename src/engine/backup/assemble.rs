@@ -272,7 +272,8 @@ impl<'c> Assembler<'_, '_, 'c> {
             old.filter(|old| old.key.matches(&key, leniency) && !old.line.is_empty() && !is_mapped);
         // Contents that are not read again are only known for the change time at which they were read.
         let reused = unchanged.filter(|_| listed.stat.kind == FileKind::File && !self.context.options.force);
-        let slot = self.push_slot(frame.node, &listed, reused.map_or(key, |old| key.with_ctime_of(&old.key)));
+        let slot =
+            self.push_slot(frame.node, &listed, reused.map_or(key, |old| key.with_contents_of(&old.key)));
         if let Next::Take = next {
             let unchanged = unchanged.filter(|_| !self.context.options.force);
             if let Some(path) = is_source.then(|| self.disk_of(frame, &listed)).flatten() {

@@ -15,6 +15,9 @@ use crate::sources::scanned::Scanned;
 use crate::sys::dir::Listed;
 use crate::sys::error::{SysError, show_path};
 
+/// An alarm quotes this many faults.
+const FAULTS_KEPT: usize = 10;
+
 pub struct Notes<'a> {
     monitor: &'a dyn Monitor,
     state: Mutex<State>,
@@ -28,6 +31,8 @@ pub struct State {
     pub warning_count: u64,
     /// The first warnings; see `WARNINGS_KEPT`.
     pub warnings: Vec<String>,
+    /// The first of those warnings that are faults.
+    pub first_faults: Vec<String>,
     /// Files whose contents a dump has, and those of them that could not be read as one state.
     pub dumped: Vec<Vec<u8>>,
     pub torn: Vec<Vec<u8>>,
@@ -68,20 +73,32 @@ impl<'a> Notes<'a> {
 
     /// Records a fault: `path` is incomplete in the snapshot.
     pub fn fault(&self, path: &[u8], what: &str) {
-        self.state().faults += 1;
-        self.warn(&format!("{}: {what}", show_path(path)));
+        self.count_fault(&format!("{}: {what}", show_path(path)));
     }
 
     pub fn miss_instant(&self, why: &str) {
+        self.state().missed_instant = Some(why.to_owned());
+        self.count_fault(why);
+    }
+
+    fn count_fault(&self, text: &str) {
         let mut state = self.state();
-        (state.faults, state.missed_instant) = (state.faults + 1, Some(why.to_owned()));
+        state.faults += 1;
+        if state.first_faults.len() < FAULTS_KEPT {
+            state.first_faults.push(text.to_owned());
+        }
         drop(state);
-        self.warn(why);
+        self.warn(text);
     }
 
     /// Counts a file that kept changing while it was read.
     pub fn changing(&self) {
         self.state().changing += 1;
+    }
+
+    pub fn busy_journal(&self, path: &[u8]) {
+        let what = "journald was writing to it; the copy may lack its last entries";
+        self.monitor.event(Event::Detail(&format!("{}: {what}", show_path(path))));
     }
 
     pub fn has_dumped(&self, files: Vec<Vec<u8>>) {

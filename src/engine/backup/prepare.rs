@@ -12,8 +12,9 @@ use crate::backup::options::{BackupOptions, Source};
 use crate::backup::roots::{Sources, resolve};
 use crate::backup::stream;
 use crate::filter::{Filter, Rules};
+use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::{Contributor, DIRECTORY};
-use crate::repo::snapshot::{Statistics, Suspicion};
+use crate::sources::catalogue::{Catalogue, CatalogueWriter};
 use crate::sources::root::RootNode;
 use crate::sources::walk::Redirects;
 use crate::sys::error::{SysError, show_path};
@@ -21,8 +22,11 @@ use crate::sys::mounts::Mounts;
 use crate::sys::quote;
 use crate::sys::stat::FileKind;
 
-/// Compares a finished backup's figures with the usual ones.
-pub type Judge = Box<dyn Fn(&Statistics) -> Option<Suspicion> + Send + Sync>;
+/// The catalogue of the previous backup, and that of this one.
+pub type Catalogues<'a> = (&'a Catalogue, &'a mut CatalogueWriter);
+
+/// Looks for destroyed contents, and marks the snapshot's statistics if it finds any.
+pub type Judge = Box<dyn FnOnce(&mut Snapshot, Option<Catalogues<'_>>) + Send + Sync>;
 
 pub struct Resolved {
     /// Asked before the snapshot is written, which keeps the answer.

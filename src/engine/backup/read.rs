@@ -19,6 +19,7 @@ use crate::base::time::Clock as _;
 use crate::repo::tree::ChunkList;
 use crate::sources::folder::Folder;
 use crate::sources::list::xattrs_and_fault;
+use crate::sources::texture::{HEAD_BYTES, Texture};
 use crate::sys::clock::SystemClock;
 use crate::sys::error::SysResult;
 use crate::sys::file::read_onto;
@@ -34,6 +35,8 @@ pub const READ_BYTES: usize = 256 << 10;
 const UNSEEN_SECONDS: u64 = 70;
 /// Maximum bytes read beyond a file's reported length, because some files never end.
 const BEYOND_MAX_BYTES: u64 = 64 << 20;
+/// See <https://systemd.io/JOURNAL_FILE_FORMAT>.
+const JOURNAL: &[u8] = b"LPKSHHRH";
 
 #[derive(Debug)]
 pub struct FileRead {
@@ -63,6 +66,9 @@ pub struct FileRead {
     pub has_changed: bool,
     /// Whether the file grew, and no checksum shows whether the rest is unchanged.
     pub has_unverified_growth: bool,
+    pub texture: Texture,
+    /// Whether it is a file of systemd's journal, which `journalctl` reads even if it was copied during a write.
+    pub is_journal: bool,
 }
 
 impl FileRead {
@@ -83,18 +89,22 @@ impl FileRead {
             fault: None,
             has_changed: false,
             has_unverified_growth: false,
+            texture: Texture::Unknown,
+            is_journal: false,
         }
     }
 
     /// True if the metadata will reveal a change: the reported length is right and the file is not mapped.
     pub fn reveals_changes(&self) -> bool {
-        self.size == self.stat.size && !self.is_mapped
+        self.size == self.stat.size && !self.is_mapped && !self.has_changed
     }
 
     /// Notes that the contents may mix two states of the file.
     pub fn doubt(&mut self) {
         self.has_changed = true;
-        self.fault.get_or_insert_with(|| "it changed while it was read".into());
+        if !self.is_journal {
+            self.fault.get_or_insert_with(|| "it changed while it was read".into());
+        }
     }
 }
 
@@ -126,6 +136,8 @@ struct Counting<'s> {
     sink: &'s mut dyn Sink,
     bytes: u64,
     checksum: Option<Digest>,
+    /// The first bytes.
+    head: Vec<u8>,
 }
 
 impl Sink for Counting<'_> {
@@ -136,6 +148,7 @@ impl Sink for Counting<'_> {
     fn grown(&mut self, len: usize) -> bool {
         let buffer = self.sink.buffer();
         self.checksum.iter_mut().for_each(|checksum| checksum.update(&buffer[buffer.len() - len..]));
+        self.head.extend_from_slice(&buffer[buffer.len() - len..][..len.min(HEAD_BYTES - self.head.len())]);
         self.bytes += len as u64;
         self.sink.grown(len)
     }
@@ -154,7 +167,7 @@ pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Si
     let is_mapped = is_recent && may_be_written(&file);
     let holes = find_holes(&file, &stat);
     let checksum = (is_recent || is_retry).then(|| Digest::new(CrcAlgorithm::Crc64Nvme));
-    let mut count = Counting { sink, bytes: 0, checksum };
+    let mut count = Counting { sink, bytes: 0, checksum, head: Vec::new() };
     let is_whole = read_content(&mut file, stat.size, &holes, &mut count).map_err(failed)?;
     let after = Stat::of_fd(&file).map_err(|error| dir.error("look at", name, error))?;
     let has_grown = is_whole && after.size > stat.size;
@@ -164,7 +177,8 @@ pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Si
     } else {
         Overrun::End(0)
     };
-    let Counting { sink, bytes: read_bytes, checksum } = count;
+    let Counting { sink, bytes: read_bytes, checksum, head } = count;
+    let is_journal = is_whole && head.starts_with(JOURNAL);
     let (more, mut fault) = match beyond {
         Overrun::End(more) => (more, None),
         Overrun::Endless(more) => (more, Some(format!("it has no end; its first {more} bytes are kept"))),
@@ -178,7 +192,7 @@ pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Si
         let compare = |first: Digest| reads_the_same(&mut file, size, &holes, first, &mut || sink.grown(0));
         has_changed = !checksum.map_or(Ok(false), compare).map_err(failed)?;
     }
-    if has_changed {
+    if has_changed && !is_journal {
         fault = Some("it changed while it was read".into());
     } else if !is_whole {
         fault = Some(format!("it ended after {read_bytes} of its {} bytes", stat.size));
@@ -202,6 +216,8 @@ pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Si
         fault: fault.or(unreadable),
         has_changed,
         has_unverified_growth: has_grown && !is_recent && !is_retry,
+        texture: Texture::of(&head),
+        is_journal,
         stat,
     })
 }

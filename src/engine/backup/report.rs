@@ -33,6 +33,9 @@ pub struct BackupReport {
     pub warning_count: u64,
     /// The first warnings.
     pub warnings: Vec<String>,
+    /// The first of those that make the backup partial.
+    #[serde(skip)]
+    pub first_faults: Vec<String>,
     /// Every pack that this or a later backup may rely on, for renewing their locks.
     #[serde(skip)]
     pub live_packs: Vec<PackName>,

@@ -65,7 +65,7 @@ pub fn backup(
     let catalogue_path = catalogue::path_of(&state_dir, &job);
     let run = Run { options, context, indexed: &indexed, session: &session, notes: &notes, gone: &gone };
     let outcome = run.pipeline(&mut resolved, &catalogue_path);
-    let Taken { root, attached, catalogue, old, .. } = match outcome {
+    let Taken { root, attached, mut catalogue, old, .. } = match outcome {
         Ok(outcome) => outcome,
         Err(error) => {
             session.abandon();
@@ -79,7 +79,11 @@ pub fn backup(
     let mut snapshot =
         run.commit_ready(&resolved, started, root, &state, old.as_ref().and_then(|d| d.snapshot));
     snapshot.attachments = attached.records;
-    snapshot.statistics.suspicion = resolved.judge.as_ref().and_then(|judge| judge(&state.statistics));
+    if let Some(judge) = resolved.judge.take() {
+        // A catalogue tells what the files were even if its lines could not be copied.
+        let before = predecessor::find(&catalogue_path, options, &resolved.source_paths());
+        judge(&mut snapshot, before.as_ref().map(|before| &before.catalogue).zip(catalogue.as_mut()));
+    }
     finish(
         session,
         &indexed,
@@ -166,6 +170,7 @@ fn finish(
         missing: snapshot.missing,
         warning_count: state.warning_count,
         warnings: state.warnings,
+        first_faults: state.first_faults,
         live_servers: state.live_servers,
         changing_files: state.changing,
         live_packs: indexed.index().live_packs(),

@@ -340,9 +340,12 @@ pub struct Statistics {
     /// True if a server's files were read for the first time. If the job had them before, it was in another form.
     #[serde(skip)]
     pub is_first_of_files: bool,
-    /// Set if these figures were far from the job's usual ones.
+    /// Set if this backup found contents of the previous one destroyed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suspicion: Option<Suspicion>,
+    /// While such a loss is suspected and not acknowledged: when the last snapshot before it was finished.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sound_until: Option<Timestamp>,
 }
 
 /// How a backup differed from the earlier ones of its job, as after ransomware or the loss of a disk.

@@ -21,6 +21,7 @@ use crate::base::ids::{ChunkId, PackName, SegmentName, SnapshotId};
 use crate::base::time::Timestamp;
 use crate::repo::tree::ChunkList;
 pub use crate::sources::catalogue::writer::{CatalogueWriter, Record, RecordBuilder};
+use crate::sources::texture::Texture;
 use crate::sys::file::Mapped;
 use crate::sys::stat::{FileKind, Stat};
 
@@ -87,6 +88,8 @@ pub struct StatKey {
     mtime: Timestamp,
     ctime: Timestamp,
     rdev: (u32, u32),
+    /// No metadata, and not compared. It is stored above `kind`, so an earlier release reads the file again.
+    pub texture: Texture,
 }
 
 /// Metadata to ignore when detecting changes.
@@ -117,6 +120,7 @@ impl StatKey {
             mtime: stat.mtime,
             ctime: stat.ctime,
             rdev: stat.rdev,
+            texture: Texture::Unknown,
         }
     }
 
@@ -129,9 +133,17 @@ impl StatKey {
         self.ino
     }
 
-    /// This key with the change time of `other`.
-    pub fn with_ctime_of(self, other: &Self) -> Self {
-        Self { ctime: other.ctime, ..self }
+    pub fn is(&self, kind: FileKind) -> bool {
+        self.kind == kind as u8
+    }
+
+    pub fn size(&self) -> u64 {
+        self.size
+    }
+
+    /// This key for contents that were read under `other`, with its change time and texture.
+    pub fn with_contents_of(self, other: &Self) -> Self {
+        Self { ctime: other.ctime, texture: other.texture, ..self }
     }
 
     /// Whether `other` is this file under another name: renaming changes nothing but the change time.
@@ -141,7 +153,7 @@ impl StatKey {
 
     /// True if the keys are equal, apart from the fields that `leniency` ignores.
     pub fn matches(&self, other: &Self, leniency: Leniency) -> bool {
-        let mut other = *other;
+        let mut other = Self { texture: self.texture, ..*other };
         if leniency.ignore_ctime {
             other.ctime = self.ctime;
         }
@@ -152,7 +164,7 @@ impl StatKey {
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        out.push(self.kind);
+        out.push(self.kind | (self.texture as u8) << 4);
         for number in [self.mode, self.uid, self.gid, self.nlink] {
             out.extend_from_slice(&number.to_le_bytes());
         }
@@ -172,7 +184,8 @@ impl StatKey {
         let u64_at = |at: usize| Some(u64::from_le_bytes(bytes.get(at..at + 8)?.try_into().ok()?));
         let time_at = |at: usize| Some(Timestamp { seconds: u64_at(at)? as i64, nanos: u32_at(at + 8)? });
         Some(Self {
-            kind: *bytes.first()?,
+            kind: bytes.first()? & 0x0f,
+            texture: Texture::from_number(bytes.first()? >> 4),
             mode: u32_at(1)?,
             uid: u32_at(5)?,
             gid: u32_at(9)?,
@@ -397,6 +410,7 @@ mod tests {
             mtime: time,
             ctime: time,
             rdev: (3, 4),
+            texture: Texture::Noise,
         }
     }
 

@@ -10,4 +10,5 @@ pub mod named;
 pub mod root;
 pub mod saved;
 pub mod scanned;
+pub mod texture;
 pub mod walk;

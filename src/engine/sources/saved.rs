@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use crate::repo::tree::{Entry, decode_entry};
-use crate::sources::catalogue::{self, Catalogue, StatKey};
+use crate::sources::catalogue::{self, Catalogue, Leniency, StatKey};
 use crate::sys::dir::DirHandle;
 use crate::sys::stat::Stat;
 
@@ -37,7 +37,9 @@ impl Saved {
         let key = StatKey::of(stat);
         let parent = &path[..path.iter().rposition(|byte| *byte == b'/').unwrap_or(0)];
         let records = self.records(parent).filter_map(|(catalogue, rest)| catalogue.seek(rest, &entry.name));
-        let mut lines = records.filter(|known| known.key == key).map(|known| decode_entry(known.line, 1));
+        let mut lines = records
+            .filter(|known| known.key.matches(&key, Leniency::default()))
+            .map(|known| decode_entry(known.line, 1));
         let is_entry = |saved: Entry| {
             (saved.kind, saved.size, &saved.chunks, &saved.holes, &saved.xattrs)
                 == (entry.kind, entry.size, &entry.chunks, &entry.holes, &entry.xattrs)

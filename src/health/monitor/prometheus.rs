@@ -54,7 +54,7 @@ const JOB: &[Metric<JobHealth>] = &[
     ("backup_peak_memory_bytes", "The most memory that it had at once.", |job| {
         number(job.figures.peak_memory_bytes)
     }),
-    ("backup_suspicious", "1 if far more has changed or gone than usual.", |job| {
+    ("backup_suspicious", "1 if contents were destroyed, until that is acknowledged.", |job| {
         Some(f64::from(u8::from(job.figures.suspicion.is_some())))
     }),
     ("rpo_objective_seconds", "How old the newest backup may get.", |job| {

@@ -47,7 +47,7 @@ groups:
         expr: lifeboat_backup_suspicious == 1
         labels: {severity: critical}
         annotations:
-          summary: "Far more than usual has changed in {{ $labels.job_name }} on {{ $labels.host }}"
+          summary: "Contents were destroyed in {{ $labels.job_name }} on {{ $labels.host }}"
           command: lifeboat status
       - alert: BackupStateStale
         expr: time() - lifeboat_state_timestamp_seconds > 86400

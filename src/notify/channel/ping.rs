@@ -2,7 +2,7 @@
 
 use crate::notify::channel::url::extended;
 use crate::notify::channel::{Attempt, Message, Verdict, cut_bytes, judge, response_text};
-use crate::notify::event::{Event, Outcome};
+use crate::notify::event::Outcome;
 use crate::notify::model::SecretSource;
 use crate::sys::http::HttpRequest;
 
@@ -16,10 +16,10 @@ pub fn send(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) ->
     let lasting =
         message.lasting.as_ref().filter(|_| matches!(event.outcome, Outcome::Ok | Outcome::Degraded));
     let reason =
-        lasting.map(|title| format!("Still open, until it ends or `lifeboat notify ack`: {title}\n\n"));
+        lasting.map(|words| format!("Still open, until it ends or `lifeboat notify ack`: {words}\n\n"));
     let body = reason.unwrap_or_default() + &message.whole();
     let what = match event.outcome {
-        _ if lasting.is_some() => "/fail",
+        _ if lasting.is_some() || event.is_lasting => "/fail",
         Outcome::Started => "/start",
         Outcome::Ok => "",
         // A notice is only logged, and counts as neither success nor failure.
@@ -39,16 +39,6 @@ pub fn send(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) ->
         200 if answer.text().contains("(rate limited)") => Verdict::Later(None, "rate limited".into()),
         _ => judge(&answer, message.now),
     })
-}
-
-/// Whether a check stays down while `event` lasts. Runs by hand do not count, because no schedule ends their failure.
-pub fn holds_down(event: &Event) -> bool {
-    let is_by_hand = match event.kind.as_str() {
-        "backup" => event.job.is_none(),
-        kind => ["restore", "runbook", "runbook-step", "message", "call-tree"].contains(&kind),
-    };
-    !is_by_hand
-        && matches!(event.outcome, Outcome::Partial | Outcome::Failed | Outcome::Missed | Outcome::Damage)
 }
 
 fn is_uuid(text: &str) -> bool {

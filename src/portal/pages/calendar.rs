@@ -46,7 +46,9 @@ pub fn page<'a>(visit: &Visit<'a>, host: &'a str) -> Result<Page, Refusal> {
         ),
     };
     let row = |shown: &Shown| {
-        let state = if shown.is_partial { "<span class=\"tag warn\">incomplete</span>" } else { "" };
+        let state = flaw(shown)
+            .map(|(class, what)| format!("<span class=\"tag {class}\">{what}</span>"))
+            .unwrap_or_default();
         let when = link(&calendar.href_of(shown), &local(shown.snapshot.time, DAY_AND_MINUTE));
         vec![format!("{when} {state}<small>{}</small>", escape(&shown.label)), shown.snapshot.id.short()]
     };
@@ -66,6 +68,11 @@ pub fn page<'a>(visit: &Visit<'a>, host: &'a str) -> Result<Page, Refusal> {
         path => format!("Snapshots of {path} on {host}"),
     };
     Ok(frame::whole(visit, &title, &top, &body))
+}
+
+/// The class and the words for what is wrong with a snapshot. The worse class sorts first.
+fn flaw(shown: &Shown) -> Option<(&'static str, &'static str)> {
+    shown.is_marked.then_some(("bad", "mass change")).or(shown.is_partial.then_some(("warn", "incomplete")))
 }
 
 impl Calendar<'_> {
@@ -100,8 +107,9 @@ impl Calendar<'_> {
             let Some(own) = self.days.get(&day) else { return format!("<td>{}</td>", day.day()) };
             let href =
                 if let [only] = own[..] { self.href_of(only) } else { format!("{href}&amp;day={day}") };
+            let worst = own.iter().filter_map(|one| flaw(one)).min();
             let (class, state) =
-                if own.iter().any(|one| one.is_partial) { ("warn", ", incomplete") } else { ("good", "") };
+                worst.map_or(("good", String::new()), |(class, what)| (class, format!(", {what}")));
             let title = format!(
                 "{}: {}{state}",
                 day.format("%A %Y-%m-%d"),

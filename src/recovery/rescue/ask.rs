@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
+use std::time::Duration;
 
 use crate::app::choosing::{follow_renames, own_host, read_named};
 use crate::app::context::Context;
@@ -12,6 +13,7 @@ use crate::app::missing_jobs::{Missing, is_named, missing};
 use crate::base::error_kind::ErrorKind;
 use crate::base::moment;
 use crate::base::time::Timestamp;
+use crate::health::kind::Kind;
 use crate::health::roster::{Entry, State};
 use crate::oversight::health;
 use crate::plan::build::BARE_METAL_ROOT;
@@ -43,6 +45,7 @@ pub struct Asked {
     pub target: PathBuf,
     /// The disks of `--to-disk`.
     pub disks: Vec<String>,
+    pub before: Option<Timestamp>,
 }
 
 /// Prompts for anything missing from `request`. A resumed rescue (`begun`) keeps its answers and snapshots.
@@ -60,10 +63,10 @@ pub fn ask(
     }
 
     follow_renames(context, repository, &mut snapshot_list, named);
-    let typed =
-        request.before.as_ref().map(|text| moment::parse(text, now).map_err(Failure::usage)).transpose()?;
+    let typed = request.before.as_ref().map(|text| time_of(text, named, &snapshot_list, now)).transpose()?;
+    let before = typed.or(begun.and_then(|rescue| rescue.before));
     let mut doubts = Vec::new();
-    if let Some(time) = typed.map(|time| time.last).or(begun.and_then(|rescue| rescue.before)) {
+    if let Some(time) = before {
         snapshot_list.read_dates(repository.client(), repository.keyring())?;
         doubts = leave_later(&mut snapshot_list, time);
     }
@@ -79,7 +82,7 @@ pub fn ask(
         let mut newest = snapshot_list.newest_of_each(now);
         newest.retain(|one| is_asked(one));
         newest.iter().for_each(|one| warn_of_mass_change(context, snapshot_list, one, now));
-        if request.before.is_none() && begun.is_none_or(|rescue| rescue.before.is_none()) {
+        if before.is_none() {
             let bases = Span::all(newest).into_iter().filter(|base| base.window.is_some());
             locks::tell_of_hidden_log(context, repository, bases.map(|base| base.system).collect());
         }
@@ -93,7 +96,7 @@ pub fn ask(
         leave_given_up(&names, rescue.before.is_none(), context, repository, &mut snapshot_list);
         tell(&names, &snapshot_list);
         let missing = missing_of(&names, context, repository, &snapshot_list)?;
-        return Ok(Asked { snapshot_list, missing, names, target, disks: rescue.disks.clone() });
+        return Ok(Asked { snapshot_list, missing, names, target, disks: rescue.disks.clone(), before });
     }
     let newest = snapshot_list.newest_of_each(now);
     let there: BTreeSet<String> = newest.iter().map(|one| host_of(one)).collect();
@@ -156,21 +159,51 @@ pub fn ask(
     leave_given_up(&names, request.before.is_none(), context, repository, &mut snapshot_list);
     tell(&names, &snapshot_list);
     let missing = missing_of(&names, context, repository, &snapshot_list)?;
-    Ok(Asked { snapshot_list, missing, names, target, disks: request.to_disk.clone() })
+    Ok(Asked { snapshot_list, missing, names, target, disks: request.to_disk.clone(), before })
+}
+
+/// The last recent mass change in the job of `newest`: its marked snapshot, and a time that chooses the last sound one.
+fn last_mass_change<'a>(
+    list: &'a SnapshotList,
+    newest: &Snapshot,
+    now: Timestamp,
+) -> Option<(&'a Snapshot, Timestamp)> {
+    let job = series(newest);
+    let own: Vec<&Snapshot> = list.snapshots.iter().filter(|one| series(one) == job).collect();
+    let [sound, marked] = mass_change::recent(&own, now).pop()?;
+    let next = own.iter().find(|one| one.time > sound.time).unwrap_or(&marked);
+    let latest = sound.finished.max(Timestamp { seconds: next.time.seconds - 1, nanos: 0 });
+    // The store's clock may be a little ahead. But the WAL of a database must not be replayed into the attack.
+    Some((marked, latest.min(sound.finished.plus(Duration::from_secs(300)))))
 }
 
 /// A snapshot from after a mass change may hold what an intruder has encrypted.
 fn warn_of_mass_change(context: &Context, snapshot_list: &SnapshotList, newest: &Snapshot, now: Timestamp) {
-    let job = series(newest);
-    let own: Vec<&Snapshot> = snapshot_list.snapshots.iter().filter(|one| series(one) == job).collect();
-    if let Some([before, marked]) = mass_change::recent(&own, now).next_back() {
-        let time = before.finished.max(Timestamp { seconds: marked.time.seconds - 1, nanos: 0 });
+    if let Some((marked, time)) = last_mass_change(snapshot_list, newest, now) {
         context.output.warning(&format!(
             "{}, shows a mass change; if that was an attack, add --before {}",
             escape::text(&describe(marked)),
             format::rfc3339(time)
         ));
     }
+}
+
+/// The time that `--before` means by `text`, for the hosts and jobs `names`.
+fn time_of(
+    text: &str,
+    names: &[String],
+    snapshot_list: &SnapshotList,
+    now: Timestamp,
+) -> Result<Timestamp, Failure> {
+    if text != Kind::MassChange.word() {
+        return Ok(moment::parse(text, now).map_err(Failure::usage)?.last);
+    }
+    let mut newest = snapshot_list.newest_of_each(now);
+    newest.retain(|one| names.is_empty() || names.iter().any(|name| is_selected(name, one)));
+    let times = newest.iter().filter_map(|one| Some(last_mass_change(snapshot_list, one, now)?.1));
+    times.min().ok_or_else(|| {
+        Failure::usage("no recent snapshot shows a mass change").hint("give a time before the attack instead")
+    })
 }
 
 /// A job's newest snapshot until the time of `--before`, if the evidence speaks against its date.

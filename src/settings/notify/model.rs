@@ -86,7 +86,7 @@ keys! {
         /// notified when it is resolved.
         on: Vec<String> = OUTCOMES,
         /// Only these events: backup, check, copy, restore, replica, replica-sync, lock-audit, lock-extend,
-        /// prune, runbook, runbook-step, drill, recovery, wal, mass-change, schedule (default: any).
+        /// prune, runbook, runbook-step, drill, recovery, wal, mass-change, schedule, kit (default: any).
         events: Vec<String>,
         /// Only events of this severity or higher.
         min_severity: Option<String> = SEVERITY,

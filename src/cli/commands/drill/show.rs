@@ -11,7 +11,7 @@ use crate::cli::commands::drill::{Format, ShowArgs, VerifyArgs};
 use crate::drill::due::{Circumstances, EVERY, due, last};
 use crate::drill::evidence::{self, Read};
 use crate::drill::record::Drill;
-use crate::drill::report::{junit, report};
+use crate::drill::report::{brief, junit, report};
 use crate::drill::saved::{self, RECORD_MAX_BYTES};
 use crate::recovery::finish::{objectives, system};
 use crate::repo::open::pin;
@@ -123,7 +123,11 @@ pub fn verify(args: &VerifyArgs, context: &Context) -> CommandResult {
 /// Shows a drill or rescue that has just ended, and whose record is in `file`.
 pub fn kept(drill: &Drill, file: &Path, context: &Context) -> CommandResult {
     let file = escape::shell(&file.to_string_lossy());
-    let report = report(drill, &format!("to check it: lifeboat drill verify {file}"));
+    let report = if drill.is_rescue || context.output.verbose > 0 {
+        report(drill, &format!("to check it: lifeboat drill verify {file}"))
+    } else {
+        brief(drill)
+    };
     if context.output.json {
         context.output.document(drill)
     } else {

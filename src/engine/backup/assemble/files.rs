@@ -17,9 +17,10 @@ use crate::backup::read::FileRead;
 use crate::backup::trees::EntryState;
 use crate::backup::worker::{FileJob, Job, SMALL_FILE_MAX_BYTES};
 use crate::repo::tree::{Entry, decode_entry, is_in_group};
-use crate::sources::catalogue::{EntryRecord, StatKey};
+use crate::sources::catalogue::{EntryRecord, Leniency, StatKey};
 use crate::sources::folder::Folder;
 use crate::sources::list::join;
+use crate::sources::texture::Texture;
 use crate::sys::dir::Listed;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::stat::{FileKind, Stat};
@@ -98,12 +99,12 @@ impl<'c> Assembler<'_, '_, 'c> {
                 }
                 Some(Linked::Read(read, unmet)) if StatKey::of(&read.stat) == StatKey::of(&stat) => {
                     notes.passed(stat.size);
-                    let entry = self.maker.file(&job.name, read);
+                    let (entry, texture) = (self.maker.file(&job.name, read), read.texture);
                     *unmet -= 1;
                     if *unmet == 0 {
                         self.files.links.remove(&link);
                     }
-                    return self.resolve_file(slot, entry);
+                    return self.resolve_file(slot, entry, texture);
                 }
                 // The file has not been read yet, or has changed since it was read.
                 Some(Linked::Read(..)) | None => {
@@ -260,16 +261,19 @@ impl<'c> Assembler<'_, '_, 'c> {
         let key = StatKey::of(&read.stat);
         // `trusted` was set before the read. Clear it if the file has changed since, or could change
         // unnoticed.
-        node.slots[slot.1].trusted &= node.slots[slot.1].key == key && read.reveals_changes();
+        node.slots[slot.1].trusted &=
+            node.slots[slot.1].key.matches(&key, Leniency::default()) && read.reveals_changes();
         node.slots[slot.1].key = key;
-        if read.has_changed {
+        if read.has_changed && read.is_journal {
+            notes.busy_journal(&join(&node.path, &name));
+        } else if read.has_changed {
             notes.changing();
         }
         if let Some(fault) = &read.fault {
             notes.torn(&join(&node.path, &name), fault);
             self.distrust(slot);
         }
-        let entry = self.maker.file(&name, &read);
+        let (entry, texture) = (self.maker.file(&name, &read), read.texture);
         if self.files.is_replaced(slot, &read.stat) {
             self.read_next_link(slot)?;
         }
@@ -282,7 +286,7 @@ impl<'c> Assembler<'_, '_, 'c> {
                         self.distrust(other.slot);
                     }
                     let entry = self.maker.file(&other.name, &read);
-                    self.resolve_file(other.slot, entry)?;
+                    self.resolve_file(other.slot, entry, texture)?;
                 }
             }
             // If it is met more often, through a bind mount for example, it is read again.
@@ -290,12 +294,13 @@ impl<'c> Assembler<'_, '_, 'c> {
                 self.files.links.insert(link, Linked::Read(Box::new(read), unmet));
             }
         }
-        self.resolve_file(slot, entry)
+        self.resolve_file(slot, entry, texture)
     }
 
     /// Records a file that was read, counting it as unmodified if its entry equals the previous one. This
     /// happens because a file written just before one backup is always read again by the next.
-    fn resolve_file(&mut self, slot: Slot, entry: Entry) -> Result<(), BackupError> {
+    fn resolve_file(&mut self, slot: Slot, entry: Entry, texture: Texture) -> Result<(), BackupError> {
+        self.nodes.get_mut(&slot.0).ok_or(BackupError::Worker)?.slots[slot.1].key.texture = texture;
         if let Some(old) = self.files.previous.remove(&slot)
             && let Ok(old) = decode_entry(old, 1)
         {

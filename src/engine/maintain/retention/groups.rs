@@ -82,8 +82,12 @@ fn outdated(snapshots: &[Snapshot], repository: RepositoryId) -> HashMap<Snapsho
 
 /// The last snapshot before each recent mass change: it may be the only one that an intruder has not encrypted.
 fn before_mass_changes(snapshots: &[&Snapshot], now: Timestamp) -> Vec<(SnapshotId, &'static str)> {
-    const WHY: &str = "the last before a mass change; stays for 30 days, or until --force";
-    mass_change::recent(snapshots, now).flat_map(|pair| [(pair[0].id, WHY), (pair[1].id, MARKED)]).collect()
+    const WHY: &str =
+        "the last before a mass change; stays for 30 days and until that is acknowledged, or until --force";
+    const HELD: &str = "the last before some files turned into noise; stays in case more follow";
+    let recent = mass_change::recent(snapshots, now).into_iter();
+    let held = mass_change::held(snapshots).map(|sound| (sound.id, HELD));
+    recent.flat_map(|[sound, marked]| [(sound.id, WHY), (marked.id, MARKED)]).chain(held).collect()
 }
 
 impl Group {

@@ -188,7 +188,7 @@ fn last_good(own: &[&Snapshot], now: Timestamp) -> Vec<SnapshotId> {
         own.iter().rfind(|one| one.time <= now),
         own.iter().max_by_key(|one| one.sequence),
         own.iter().rfind(|one| one.faults == 0 && one.missing.is_empty()),
-        onsets(own).next_back().map(|pair| &pair[0]),
     ];
-    chosen.into_iter().flatten().map(|one| one.id).collect()
+    let sound = onsets(own).pop().map(|[sound, _]| sound);
+    chosen.into_iter().flatten().copied().chain(sound).map(|one| one.id).collect()
 }

@@ -36,6 +36,11 @@ impl Wear {
         self.0.get(key)
     }
 
+    /// When an object was last found damaged, or repaired.
+    pub fn newest(&self) -> Option<Timestamp> {
+        self.0.values().map(|entry| entry.time).max()
+    }
+
     /// The objects that are still damaged in the store.
     pub fn waiting(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter(|(_, entry)| !entry.is_repaired).map(|(key, _)| key.as_str())

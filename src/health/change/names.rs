@@ -1,0 +1,54 @@
+//! What the names of folders and files say about the worth of their contents.
+
+/// Folders whose files are installed, built, downloaded or thrown away, so that deleting them loses nothing.
+const REPLACEABLE: &str = "usr boot lib64 snap nix flatpak apt dpkg log logs spool tmp temp trash downloads node_modules vendor \
+    target build dist venv site-packages releases sessions overlay2 steamapps";
+/// Documents and media. They never begin with noise.
+const DOCUMENTS: &str = "txt md csv rtf pdf doc docx xls xlsx ppt pptx odt ods odp zip gz jpg jpeg png gif heic webp tif tiff raw \
+    cr2 nef dng mp3 flac mp4 mov mkv avi";
+const CIPHERTEXTS: &str = "gpg pgp asc age enc aes kdbx c9r pem crt key br 7z";
+/// Encrypting file systems and backup programs give their files names of at least this length.
+const CIPHER_NAME_MIN_BYTES: usize = 22;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Worth {
+    /// Nothing that happens to it matters.
+    Cache,
+    /// Only its encryption matters, as the sign of an intruder.
+    Replaceable,
+    Own,
+}
+
+impl Worth {
+    /// That of the folder `name` in a folder of this worth.
+    pub fn of_folder(self, name: &[u8]) -> Self {
+        if name.windows(5).any(|part| part.eq_ignore_ascii_case(b"cache")) {
+            Worth::Cache
+        } else if name.starts_with(b".") || is_among(name, REPLACEABLE) {
+            self.min(Worth::Replaceable)
+        } else {
+            self
+        }
+    }
+
+    pub fn of_file(self, name: &[u8]) -> Self {
+        if is_among(extension(name), "log tmp o pyc class iso") { self.min(Worth::Replaceable) } else { self }
+    }
+}
+
+pub fn is_document(name: &[u8]) -> bool {
+    is_among(extension(name), DOCUMENTS)
+}
+
+pub fn is_ciphertext(name: &[u8]) -> bool {
+    is_among(extension(name), CIPHERTEXTS)
+        || name.split(|byte| *byte == b'.').any(|part| part.len() >= CIPHER_NAME_MIN_BYTES)
+}
+
+fn extension(name: &[u8]) -> &[u8] {
+    name.iter().rposition(|byte| *byte == b'.').map_or(&[], |dot| &name[dot + 1..])
+}
+
+fn is_among(word: &[u8], words: &str) -> bool {
+    words.split(' ').any(|known| word.eq_ignore_ascii_case(known.as_bytes()))
+}

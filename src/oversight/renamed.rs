@@ -1,0 +1,52 @@
+//! Ends the duties of a host that goes on under another name, after `hostnamectl` or a rescue, so that it is not overdue.
+//!
+//! Its jobs are stated as dropped. If the old host is alive after all, as a clone's original is, its next snapshot undoes that.
+
+use std::path::PathBuf;
+
+use crate::app::context::Context;
+use crate::app::exit::Failure;
+use crate::repo::hosts::notes::{self, Body, Duty};
+use crate::repo::layout::host_for_key;
+use crate::repo::open::Repository;
+use crate::sys::file::{read_json, write_json};
+use crate::sys::process::host_name;
+
+const FILE_MAX_BYTES: u64 = 4096;
+
+fn file(repository: &Repository) -> PathBuf {
+    repository.history_dir().join("host-name")
+}
+
+/// Notes that this machine has the jobs of `host`.
+pub fn remember(repository: &Repository, host: &str) {
+    // If this fails, a former name stays overdue until `host retire`.
+    let _ = write_json(&file(repository), &host);
+}
+
+/// Before `duties` are stated for `host`. A name from the configuration says nothing about the machine, and is passed over.
+pub(super) fn give_up_former_name(
+    context: &Context,
+    repository: &Repository,
+    host: &str,
+    duties: &[Duty],
+) -> Result<(), Failure> {
+    let (client, keyring, now) = (repository.client(), repository.keyring(), context.clock.now());
+    let former: Option<String> = read_json(&file(repository), FILE_MAX_BYTES);
+    if host != host_for_key(&host_name()) || former.as_deref() == Some(host) {
+        return Ok(());
+    }
+    if let Some(former) = former.filter(|former| keyring.need_host(former).is_ok()) {
+        let jobs =
+            duties.iter().map(|duty| Duty { dropped: Some(now), trouble: None, ..duty.clone() }).collect();
+        notes::write(
+            client,
+            keyring,
+            (&former, &notes::list(client, Some(&former))?),
+            &Body::Statement { jobs },
+            now,
+        )?;
+    }
+    remember(repository, host);
+    Ok(())
+}

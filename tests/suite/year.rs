@@ -1,0 +1,32 @@
+//! Plays some weeks of the year in `tests/year`; `benches/campaigns.sh year` plays all of it, with each channel.
+
+use std::process::Command;
+
+use crate::program::finish;
+use crate::skip::{are_there, has_root, tool};
+
+fn play(machine: &str, channel: &str, events: &[&str]) {
+    if !has_root()
+        || !are_there(&["faketime", "script", "ip"])
+        || tool("LIFEBOAT_TEST_DEBIAN", "a stock Debian").is_none()
+    {
+        return;
+    }
+    let mut year = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/year/run"));
+    year.args([machine, channel, "--only", &events.join(",")]).env("LB", env!("CARGO_BIN_EXE_lifeboat"));
+    let run = finish(year);
+    assert_eq!(run.status, Some(0), "{}\n{}", run.stdout, run.stderr);
+}
+
+#[test]
+#[ignore = "system"]
+fn a_servers_check_goes_down_for_harm_and_for_nothing_else() {
+    let harmless = "mistyped-copy,journal-being-written,host-renamed";
+    play("server", "healthchecks", &[harmless, "encrypt-starts,bad-sector,kit-outdated,keeps-restarting"]);
+}
+
+#[test]
+#[ignore = "system"]
+fn a_laptop_catches_up_in_silence() {
+    play("laptop", "webhook", &["week-off,reboot-during-backup,on-battery,mistyped-check-on-terminal"]);
+}
