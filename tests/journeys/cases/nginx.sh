@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034 # The harness reads the variables.
+# shellcheck shell=bash disable=SC2034,SC2154 # The harness reads and sets the variables.
 # A web server with a site of its own beside Debian's default one.
 
 packages=(nginx)
@@ -27,4 +27,19 @@ show() {
   site /uploads/
   site /uploads/photo.jpg | sha256sum
   site /offer-1.html --no-fail --output /dev/null --write-out 'the old offer: %{http_code}\n'
+}
+
+# A restart ends a backup. The confined `watch` has it continued, and nobody is told.
+after_resuming() {
+  local before snapshots
+  before=$(wc -l <"$work/received") snapshots=$(snapshot_ids)
+  # The backup waits for its key, until the restart takes this mount away.
+  on 'mkfifo /run/key; mount --bind /run/key /root/.config/lifeboat/lifeboat.key; systemctl start --no-block lifeboat-backup-files'
+  wait_for "the backup to begin" on 'test -s /root/.local/state/lifeboat/records/backup@files.running'
+  on 'systemctl kill --signal=KILL lifeboat-backup-files'
+  restart
+  start_unit lifeboat-watch.service
+  wait_for "the backup to be continued" on 'lifeboat status | grep "All objectives are met"'
+  [ "$(snapshot_ids)" != "$snapshots" ] || fail "there is no new snapshot"
+  [ "$(wc -l <"$work/received")" = "$before" ] || fail "the restart has raised an alarm: $(tail -1 "$work/received")"
 }
