@@ -39,7 +39,10 @@ impl<'a> Channels<'a> {
         health.problems.iter().try_for_each(|problem| self.raise(problem).map(drop))?;
         let listed: BTreeSet<&String> =
             health.problems.iter().flat_map(|one| &one.alarms).map(|one| &one.event.key).collect();
-        let is_own = |entry: &&Entry| entry.origin.is_empty() || entry.origin == self.notifier.origin;
+        // An earlier release has not entered the failures of its runs in the list, so only the next run can end them.
+        let is_own = |entry: &&Entry| {
+            entry.origin == self.notifier.origin || entry.origin.is_empty() && entry.event.began.is_none()
+        };
         let told = self.told.values().filter(is_own).map(|entry| &entry.event);
         let goals: BTreeMap<String, _> = health.goals().into_iter().map(|goal| (goal.key(), goal)).collect();
         for event in told.filter(|event| is_listed(event) && !listed.contains(&event.key)) {
