@@ -99,8 +99,8 @@ pub fn brief(drill: &Drill) -> Report {
     }
     if drill.result != Verdict::Passed {
         findings(drill, &mut report);
-        drill.rehearsals.iter().for_each(|one| boot(one, &mut report));
     }
+    drill.rehearsals.iter().for_each(|one| boot(one, &mut report));
     let left = drill.left.iter().map(|what| format!("LEFT: {what}"));
     report.more(Body::Lines(
         left.chain([format!("The whole report: lifeboat drill report {}", drill.id)]).collect(),
