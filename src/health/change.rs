@@ -3,6 +3,7 @@
 //! The backup is kept and marked. Only a person can say whether the loss was meant, so it stays a problem, and the last
 //! snapshot before it stays, until somebody acknowledges it.
 
+mod area;
 mod compare;
 mod names;
 pub mod trail;
@@ -10,7 +11,8 @@ pub mod trail;
 use std::collections::BTreeMap;
 
 use crate::backup::prepare::Catalogues;
-use crate::health::change::compare::{Amount, Area, Comparison};
+use crate::health::change::area::{Amount, Area};
+use crate::health::change::compare::Comparison;
 use crate::health::record::{Figures, Record};
 use crate::repo::snapshot::{Snapshot, Statistics, Suspicion};
 use crate::sys::error::show_path;
@@ -21,7 +23,7 @@ const COMPRESSED_MIN_BYTES: u64 = 512 << 10;
 /// People encrypt a few files themselves. So many in one backup are an alarm, and twice as many in recent ones.
 const ENCRYPTED_MIN: u64 = 10;
 /// From this size on, a few files matter too.
-const LARGE_BYTES: u64 = 4 << 20;
+const LARGE_BYTES: u64 = 1 << 20;
 /// A smaller dump has little more than its schema.
 const DUMP_MIN_BYTES: u64 = 64 << 10;
 
@@ -58,46 +60,37 @@ fn of_files(
 ) -> (Option<Loss>, u64) {
     let mut comparison = Comparison::of(snapshot, catalogues);
     let areas = comparison.areas();
-    let (all, has_shrunk) = (whole(&areas), areas.iter().any(|area| area.deleted.files > area.added.files));
-    if all.encrypted.files + all.overwritten.files == 0 && !has_shrunk {
+    let is_touched = |area: &Area| {
+        area.encrypted.files + area.overwritten.files > 0 || area.deleted.files > area.added.files
+    };
+    if !areas.iter().any(is_touched) {
         return (None, 0);
     }
     comparison.count_before();
     let example =
-        comparison.example.as_ref().map(|path| format!(", some in {}", show_path(path))).unwrap_or_default();
+        comparison.example.as_ref().map(|path| format!(" (see {})", show_path(path))).unwrap_or_default();
     let judge = |areas: Vec<Area>| {
-        let all = whole(&areas);
-        let is_disguised = snapshot.statistics.files_disguised * 2 > all.encrypted.files;
-        let sign = if is_disguised { Suspicion::Disguised } else { Suspicion::Incompressible };
-        let of_area =
+        let (all, parts) = areas.split_first()?;
+        if let Some(text) = encrypted(all, earlier) {
+            let is_disguised = snapshot.statistics.files_disguised * 2 > all.encrypted.files;
+            return Some((
+                if is_disguised { Suspicion::Disguised } else { Suspicion::Incompressible },
+                text + &example,
+            ));
+        }
+        if let Some(text) = areas.iter().find_map(overwritten) {
+            return Some((Suspicion::ManyFiles, text + &example));
+        }
+        let of_part =
             |area: &Area| Some(format!("in {}, {}", show_path(&area.path), deleted(area, 50, spoiled)?));
-        (encrypted(&all, earlier).map(|text| (sign, text + &example)))
-            .or_else(|| Some((Suspicion::ManyFiles, areas.iter().find_map(overwritten)? + &example)))
-            .or_else(|| {
-                Some((
-                    Suspicion::Shrunk,
-                    areas.iter().find_map(of_area).or_else(|| deleted(&all, 10, spoiled))?,
-                ))
-            })
+        let text = parts.iter().find_map(linked).or_else(|| parts.iter().find_map(of_part));
+        Some((Suspicion::Shrunk, text.or_else(|| deleted(all, 10, spoiled))?))
     };
-    let mut loss = judge(comparison.areas());
-    if loss.is_some() {
+    let loss = judge(comparison.areas()).and_then(|_| {
         comparison.find_duplicates();
-        loss = judge(comparison.areas());
-    }
-    (loss, all.encrypted.files)
-}
-
-fn whole(areas: &[Area]) -> Area {
-    let sum = |of: fn(&Area) -> Amount| areas.iter().map(of).fold(Amount::default(), Amount::plus);
-    Area {
-        path: Vec::new(),
-        before: sum(|area| area.before),
-        encrypted: sum(|area| area.encrypted),
-        overwritten: sum(|area| area.overwritten),
-        deleted: sum(|area| area.deleted),
-        added: sum(|area| area.added),
-    }
+        judge(comparison.areas())
+    });
+    (loss, areas[0].encrypted.files)
 }
 
 fn encrypted(area: &Area, earlier: u64) -> Option<String> {
@@ -108,10 +101,17 @@ fn encrypted(area: &Area, earlier: u64) -> Option<String> {
         .then(|| format!("{} files were replaced by noise, as if encrypted", format::count(files + earlier)))
 }
 
+fn linked(area: &Area) -> Option<String> {
+    (area.is_link && area.deleted.files * 2 > area.before.files).then(|| {
+        let (path, files) = (show_path(&area.path), format::counted(area.deleted.files, "file", "files"));
+        format!("{path}, which had {files}, is a link now; add its destination to `sources`, or it is not backed up")
+    })
+}
+
 fn overwritten(area: &Area) -> Option<String> {
-    let files = area.overwritten.files;
-    (files >= (area.before.files / 10).clamp(20, 200))
-        .then(|| format!("{} files were emptied or made unreadable", format::count(files)))
+    let Amount { files, bytes } = area.overwritten;
+    (files >= (area.before.files / 10).clamp(20, 200) || bytes > LARGE_BYTES.max(area.before.bytes / 2))
+        .then(|| format!("{} emptied or made unreadable", format::counted(files, "file was", "files were")))
 }
 
 /// Areas with fewer files than `files_min` often halve. Deleting what an intruder has `spoiled` is no further loss.

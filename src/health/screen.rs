@@ -116,7 +116,11 @@ fn jobs(health: &Health) -> Table {
         table = table.words("KEPT", Shrink::End);
     }
     for job in &health.jobs {
-        let mark = if job.goals.iter().any(|goal| goal.is_missed) { "!" } else { " " };
+        let mark = if job.figures.suspicion.is_some() || job.goals.iter().any(|goal| goal.is_missed) {
+            "!"
+        } else {
+            " "
+        };
         let host = has_hosts.then(|| job.host.clone());
         let cells = [mark.to_owned(), job.job.clone()].into_iter().chain(host);
         table.row(cells.chain(cells_of(job, health)).chain(has_policies.then(|| kept(job))));

@@ -46,7 +46,30 @@ fn office() -> (Site, String) {
 #[test]
 fn only_a_loss_of_contents_marks_a_snapshot() {
     type Case = (&'static str, Option<&'static str>, fn(&Site));
-    let cases: [Case; 9] = [
+    let cases: [Case; 14] = [
+        ("a small part is deleted", None, |site| {
+            write(site, "Documents/{}", 200..300, letter);
+            back_up(site);
+            remove(site, "letters");
+        }),
+        ("archived", None, |site| {
+            remove(site, "letters");
+            write(site, "letters-{}.tgz", 0..1, |number| [&b"\x1f\x8b"[..], &ciphertext(number)].concat());
+        }),
+        ("moved behind a link", Some("shrunk"), |site| {
+            fs::rename(site.world.path("www/vault"), site.world.path("vault")).unwrap();
+            std::os::unix::fs::symlink("../vault", site.world.path("www/vault")).unwrap();
+        }),
+        ("the documents are deleted", Some("shrunk"), |site| {
+            write(site, "Documents/{}", 200..250, letter);
+            back_up(site);
+            remove(site, "Documents");
+        }),
+        ("a script's dump has failed", Some("many-files"), |site| {
+            write(site, "all.sql", 0..1, |number| letter(number).repeat(500));
+            back_up(site);
+            write(site, "all.sql", 0..1, |_| b"-- dump".into());
+        }),
         ("moved", None, |site| {
             fs::rename(site.world.path("www/letters"), site.world.path("www/done")).unwrap()
         }),

@@ -80,7 +80,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job_name: home, host: web1}
             exp_annotations:
-              summary: Far more than usual has changed in home on web1
+              summary: Contents were destroyed in home on web1
               command: lifeboat status
   - interval: 1h
     input_series:

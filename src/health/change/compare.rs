@@ -9,48 +9,20 @@ use std::path::PathBuf;
 
 use crate::backup::prepare::Catalogues;
 use crate::base::time::Timestamp;
-use crate::health::change::names::{Worth, is_ciphertext, is_document};
+use crate::health::change::area::{Amount, Area};
+use crate::health::change::names::{Worth, is_archive, is_area, is_ciphertext, is_document};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{decode_directory, decode_entry};
 use crate::sources::catalogue::{Catalogue, DirRecord, EntryRecord};
 use crate::sources::list::join;
 use crate::sources::texture::Texture;
-use crate::sys::exact_path::bytes_of;
+use crate::sys::exact_path::{bytes_of, path_of};
 use crate::sys::stat::FileKind;
 
 /// If so many different files get the same contents, that is no edit.
 const ALIKE_MIN: usize = 10;
-/// In a backup of `/`, these are judged by themselves, as other sources are.
-const AREAS: [&[u8]; 5] = [b"/etc", b"/home", b"/srv", b"/data", b"/var/www"];
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Amount {
-    pub files: u64,
-    pub bytes: u64,
-}
-
-impl Amount {
-    pub fn plus(self, other: Self) -> Self {
-        Self { files: self.files + other.files, bytes: self.bytes.saturating_add(other.bytes) }
-    }
-
-    fn add(&mut self, bytes: u64) {
-        *self = self.plus(Self { files: 1, bytes });
-    }
-}
-
-/// What has become of the files of one source. Except in `encrypted`, replaceable ones are not counted.
-#[derive(Clone, Debug, Default)]
-pub struct Area {
-    pub path: Vec<u8>,
-    /// Zero until [`Comparison::count_before`].
-    pub before: Amount,
-    pub encrypted: Amount,
-    /// Emptied, zeroed or made unreadable in another way.
-    pub overwritten: Amount,
-    pub deleted: Amount,
-    pub added: Amount,
-}
+/// Nor is it if a file shrinks to this fraction of its size.
+const SHRUNK_TIMES: u64 = 1000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Fate {
@@ -94,6 +66,8 @@ pub struct Comparison<'a> {
     missing: BTreeSet<Vec<u8>>,
     /// Numbered as they are met.
     areas: HashMap<Vec<u8>, u32>,
+    /// Folders that have become links.
+    links: HashSet<Vec<u8>>,
     departed: Vec<Departed>,
     arrived: Vec<Arrived>,
     /// Contents that the new backup is known to have.
@@ -108,10 +82,20 @@ impl<'a> Comparison<'a> {
     pub fn of(snapshot: &Snapshot, catalogues: Catalogues<'a>) -> Self {
         let set = |paths: Vec<PathBuf>| paths.iter().map(|path| bytes_of(path).to_vec()).collect();
         let (sources, missing) = (set(snapshot.source_paths()), set(snapshot.missing_paths()));
-        let (departed, arrived, present, before) = Default::default();
+        let (links, departed, arrived, present, before) = Default::default();
         let areas = HashMap::from([(b"/".to_vec(), 0)]);
-        let mut own =
-            Self { catalogues, sources, missing, areas, departed, arrived, present, before, example: None };
+        let mut own = Self {
+            catalogues,
+            sources,
+            missing,
+            areas,
+            links,
+            departed,
+            arrived,
+            present,
+            before,
+            example: None,
+        };
         let (mut folders, mut count) = (vec![Self::top()], 0);
         while let Some((path, place)) = folders.pop() {
             count += 1;
@@ -127,9 +111,10 @@ impl<'a> Comparison<'a> {
     /// The folder `name` in `parent`. What lies above a source says nothing about its worth.
     fn enter(&mut self, parent: &[u8], name: &[u8], above: Place) -> (Vec<u8>, Place) {
         let path = join(parent, name);
-        let is_source = self.sources.contains(&path);
-        if !is_source && !AREAS.contains(&&path[..]) {
-            return (path, Place { worth: above.worth.of_folder(name), ..above });
+        let worth = above.worth.of_folder(name);
+        let matters = worth == Worth::Own && (is_area(parent, name) || self.links.contains(&path));
+        if !matters && !self.sources.contains(&path) {
+            return (path, Place { worth, ..above });
         }
         let next = self.areas.len() as u32;
         let area = *self.areas.entry(path.clone()).or_insert(next);
@@ -160,20 +145,29 @@ impl<'a> Comparison<'a> {
         let left_out = new.as_ref().and_then(|new| decode_directory(new.left_out).ok()).unwrap_or_default().1;
         let [olds, news] =
             [&old, &new].map(|record| record.as_ref().map(DirRecord::entries).unwrap_or_default());
+        let mut unmet = olds;
+        let added = news.filter(move |is| unmet.seek(is.name).is_none());
+        let archives = added.clone().filter(|is| is_archive(is.name) && is.key.texture != Texture::Noise);
+        let archives: Vec<&[u8]> = archives.map(|is| is.name).collect();
         let (mut rest, mut deleted) = (news, HashMap::new());
         for was in olds {
             match rest.seek(was.name) {
                 Some(is) if is.stored == was.stored => {}
                 None if left_out.covers(was.name) => {}
-                // A folder that was moved elsewhere leaves a link.
-                Some(is) if !is.key.is(FileKind::Dir) && !is.key.is(FileKind::File) => {}
-                _ if was.key.is(FileKind::Dir) => folders.push(self.enter(path, was.name, place)),
+                is if was.key.is(FileKind::Dir) => {
+                    self.links
+                        .extend(is.filter(|is| is.key.is(FileKind::Symlink)).map(|_| join(path, was.name)));
+                    let has_it =
+                        |archive: &&[u8]| archive.windows(was.name.len()).any(|part| part == was.name);
+                    let is_packed = is.is_none() && archives.iter().any(has_it);
+                    let worth = if is_packed { place.worth.min(Worth::Replaceable) } else { place.worth };
+                    folders.push(self.enter(path, was.name, Place { worth, ..place }));
+                }
                 Some(is) => self.depart(path, &was, Some(&is), place),
                 None => drop(deleted.insert(was.name, was)),
             }
         }
-        let mut rest = olds;
-        for is in news.filter(|is| rest.seek(is.name).is_none()) {
+        for is in added {
             let mut stems =
                 (1..is.name.len()).rev().filter(|at| is.name[*at] == b'.').map(|at| &is.name[..at]);
             if is.key.is(FileKind::Dir) {
@@ -206,6 +200,11 @@ impl<'a> Comparison<'a> {
                 match (was.key.texture, is.key.texture) {
                     (_, Texture::Noise) if !was_noise || is_hidden || is.name != was.name => Fate::Encrypted,
                     (Texture::Readable, Texture::Binary) => Fate::Overwritten,
+                    (Texture::Readable, _)
+                        if is.name == was.name && is.key.size() < was.key.size() / SHRUNK_TIMES =>
+                    {
+                        Fate::Overwritten
+                    }
                     // Databases empty their files.
                     (old, Texture::Blank) if old != Texture::Binary || is_document(was.name) => {
                         Fate::Overwritten
@@ -253,11 +252,26 @@ impl<'a> Comparison<'a> {
         }
     }
 
+    /// Each includes those that lie in it, and comes before them. The first is the whole backup.
     pub fn areas(&self) -> Vec<Area> {
+        let apart = self.areas_apart();
+        let mut areas = apart.clone();
+        for inner in &apart {
+            for number in
+                path_of(&inner.path[..]).ancestors().skip(1).filter_map(|path| self.areas.get(bytes_of(path)))
+            {
+                areas[*number as usize].include(inner);
+            }
+        }
+        areas
+    }
+
+    fn areas_apart(&self) -> Vec<Area> {
         let mut areas = vec![Area::default(); self.areas.len()];
         for (path, number) in &self.areas {
             let before = self.before.get(number).copied().unwrap_or_default();
-            areas[*number as usize] = Area { path: path.clone(), before, ..Area::default() };
+            areas[*number as usize] =
+                Area { path: path.clone(), is_link: self.links.contains(path), before, ..Area::default() };
         }
         let known: HashSet<u64> = self.departed.iter().map(|one| one.contents).collect();
         let gone = || self.departed.iter().filter(|one| !self.present.contains(&one.contents));

@@ -36,6 +36,20 @@ impl Worth {
     }
 }
 
+/// Whether the folder `name` in `parent` matters by itself, however small a part of its source it is.
+pub fn is_area(parent: &[u8], name: &[u8]) -> bool {
+    match parent {
+        b"/" => is_among(name, "etc home srv data"),
+        b"/var" => name == b"www",
+        b"/home" | b"/var/www" => true,
+        _ => is_among(name, "documents pictures photos music videos maildir"),
+    }
+}
+
+pub fn is_archive(name: &[u8]) -> bool {
+    is_among(extension(name), "tar tgz gz bz2 xz zst zip rar")
+}
+
 pub fn is_document(name: &[u8]) -> bool {
     is_among(extension(name), DOCUMENTS)
 }

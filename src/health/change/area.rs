@@ -1,0 +1,42 @@
+//! The result of a comparison: how many files of a folder were lost, and in which way.
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Amount {
+    pub files: u64,
+    pub bytes: u64,
+}
+
+impl Amount {
+    fn plus(self, other: Self) -> Self {
+        Self { files: self.files + other.files, bytes: self.bytes.saturating_add(other.bytes) }
+    }
+
+    pub fn add(&mut self, bytes: u64) {
+        *self = self.plus(Self { files: 1, bytes });
+    }
+}
+
+/// What has become of the files of a source, or of a folder that matters by itself. Except in `encrypted`, replaceable ones are not counted.
+#[derive(Clone, Debug, Default)]
+pub struct Area {
+    pub path: Vec<u8>,
+    /// True if a link has taken the folder's place, so that backups no longer reach its files.
+    pub is_link: bool,
+    /// Zero until `Comparison::count_before`.
+    pub before: Amount,
+    pub encrypted: Amount,
+    /// Emptied, zeroed or made unreadable in another way.
+    pub overwritten: Amount,
+    pub deleted: Amount,
+    pub added: Amount,
+}
+
+impl Area {
+    pub fn include(&mut self, inner: &Self) {
+        self.before = self.before.plus(inner.before);
+        self.encrypted = self.encrypted.plus(inner.encrypted);
+        self.overwritten = self.overwritten.plus(inner.overwritten);
+        self.deleted = self.deleted.plus(inner.deleted);
+        self.added = self.added.plus(inner.added);
+    }
+}
