@@ -12,16 +12,23 @@ use crate::repo::open::Repository;
 use crate::sys::file::{read_json, write_json};
 use crate::sys::process::host_name;
 
-const FILE_MAX_BYTES: u64 = 4096;
+const FILE_MAX_BYTES: u64 = 64 << 10;
+const NAMES_MAX: usize = 100;
 
 fn file(repository: &Repository) -> PathBuf {
-    repository.history_dir().join("host-name")
+    repository.history_dir().join("host-names")
+}
+
+/// The hosts whose jobs this machine has had, the last first.
+pub fn names(repository: &Repository) -> Vec<String> {
+    read_json(&file(repository), FILE_MAX_BYTES).unwrap_or_default()
 }
 
 /// Notes that this machine has the jobs of `host`.
 pub fn remember(repository: &Repository, host: &str) {
+    let all: Vec<String> = [host.to_owned()].into_iter().chain(names(repository)).take(NAMES_MAX).collect();
     // If this fails, a former name stays overdue until `host retire`.
-    let _ = write_json(&file(repository), &host);
+    let _ = write_json(&file(repository), &all);
 }
 
 /// Before `duties` are stated for `host`. A name from the configuration says nothing about the machine, and is passed over.
@@ -32,7 +39,7 @@ pub(super) fn give_up_former_name(
     duties: &[Duty],
 ) -> Result<(), Failure> {
     let (client, keyring, now) = (repository.client(), repository.keyring(), context.clock.now());
-    let former: Option<String> = read_json(&file(repository), FILE_MAX_BYTES);
+    let former = names(repository).into_iter().next();
     if host != host_for_key(&host_name()) || former.as_deref() == Some(host) {
         return Ok(());
     }

@@ -12,7 +12,7 @@ use crate::app::exit::{CommandResult, Failure};
 use crate::app::opening;
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
-use crate::oversight::health;
+use crate::oversight::{health, renamed};
 use crate::repo::census::protections;
 use crate::repo::open::Repository;
 use crate::repo::validity::forget::decide;
@@ -81,7 +81,13 @@ pub fn forget(
         && request.follows_configuration()
     {
         for job in jobs {
-            is_complete &= skipped::report(*job, &groups, &skipped, request.acts(), context)?;
+            is_complete &= skipped::report(
+                *job,
+                &groups,
+                (&skipped, &renamed::names(&repository)),
+                request.acts(),
+                context,
+            )?;
         }
         let told = skipped.iter().filter_map(|group| group.job.as_deref()).collect();
         others.iter().for_each(|others| others.name_uncovered(&told, context));

@@ -15,19 +15,20 @@ use crate::retention::plan::GroupPlan;
 use crate::settings::model::{Job, JobSettings};
 use crate::text::escape;
 
-/// Returns false if the job lacks `retention_hosts`, and either skipped a writer or skipped every host.
+/// Returns false if the job lacks `retention_hosts`, and either skipped a writer or skipped every host. No snapshots
+/// are added under this machine's `former` names.
 pub fn report(
     (name, job): Job<'_>,
     plans: &[GroupPlan],
-    skipped: &[Group],
+    (skipped, former): (&[Group], &[String]),
     notifies: bool,
     context: &Context,
 ) -> Result<bool, Failure> {
     let is_of_job = |group: &Group| group.job.as_deref() == Some(name);
     let skipped = || skipped.iter().filter(|group| is_of_job(group));
     let covers_none = !plans.iter().any(|plan| is_of_job(&plan.group));
-    let needs_hosts =
-        job.retention_hosts.is_empty() && skipped().any(|group| covers_none || is_writer(group));
+    let needs_hosts = job.retention_hosts.is_empty()
+        && skipped().any(|group| covers_none && !former.contains(&group.host) || is_writer(group));
     let hosts = skipped().map(|group| group.title.as_str()).collect::<Vec<_>>().join(", ");
     let text = format!(
         "the retention policy of {name} skipped the snapshots of {hosts}; set the job's `retention_hosts` \
