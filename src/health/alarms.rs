@@ -6,11 +6,12 @@
 
 use crate::health::goals::{key, subject};
 use crate::health::kind::Kind;
-use crate::health::picture::{Alarm, Cadence, Goal, Health, JobHealth, Problem};
+use crate::health::knowledge::Knowledge;
+use crate::health::picture::{Alarm, Cadence, Goal, Health, JobHealth, Problem, SCHEDULE};
 use crate::health::record::Record;
 use crate::health::reported::Reported;
 use crate::notify::alarm::advice;
-use crate::notify::event::{Event, Outcome, Severity};
+use crate::notify::event::{Event, LAST_SOUND, Outcome, Severity};
 
 impl Health {
     pub fn alarm_of_goal(&self, goal: &Goal) -> Alarm {
@@ -47,7 +48,7 @@ impl Health {
 
     /// For a problem that is no outcome of a run. Those with messages cannot be sent, and whoever has interrupted a
     /// restore knows it.
-    pub(super) fn alarm_of_state(&self, problem: &Problem) -> Option<Alarm> {
+    pub(super) fn alarm_of_state(&self, problem: &Problem, knowledge: &Knowledge) -> Option<Alarm> {
         let job = self.jobs.iter().find(|job| problem.kind.is_of_job() && job.title() == problem.about);
         let (host, name) =
             (problem.host.as_ref().unwrap_or(&self.host), job.map_or(&problem.about, |job| &job.job));
@@ -60,8 +61,13 @@ impl Health {
             Kind::LogArchive => ("wal", "/past", format!("the WAL of {name} needs attention")),
             _ => return None,
         };
+        let loss = knowledge.losses.get(&problem.about).filter(|_| problem.kind == Kind::MassChange);
         let event = Event {
             is_lasting: true,
+            details: loss
+                .iter()
+                .map(|loss| (LAST_SOUND.to_owned(), loss.sound.id.short().to_string()))
+                .collect(),
             severity: if problem.kind == Kind::MassChange { Severity::Error } else { Severity::Warning },
             job: job.map(|job| job.job.clone()),
             text: problem.message(),
@@ -84,6 +90,9 @@ impl Health {
     /// Adds what a run has reported: to the problem that it belongs to, or as one of its own.
     pub(super) fn add_reported(&self, reported: &Reported, problems: &mut Vec<Problem>) {
         let Reported { event, about, repository, command } = reported.clone();
+        if event.kind == SCHEDULE {
+            return problems.push(reported.task_problem());
+        }
         let job = self.jobs.iter().find(|job| job.title() == about && event.job.is_some());
         let is_late_drill = event.kind == "drill" && event.outcome == Outcome::Missed;
         let is_lag = event.outcome == Outcome::Degraded && !event.key.ends_with("/copies");
@@ -131,6 +140,19 @@ impl Health {
         };
         let event = Event::new(self.time, host, &alarm.kind, Outcome::Ok, name, title);
         Event { key: alarm.key.clone(), job: alarm.job.clone(), ..event }
+    }
+}
+
+impl Reported {
+    /// The problem of a task that cannot start. No run would end that of a task that is not configured.
+    fn task_problem(&self) -> Problem {
+        let Self { event, about, repository, .. } = self.clone();
+        let text = format!("{about}: {}", event.text.lines().next().unwrap_or_default());
+        Problem {
+            occasion: repository.is_none().then(|| event.id.to_string()),
+            alarms: vec![Alarm { event, repository, cadence: Cadence::Once }],
+            ..Problem::new(SCHEDULE, text, "lifeboat schedule install".into()).of_kind(Kind::ScheduleInactive)
+        }
     }
 }
 

@@ -5,12 +5,12 @@
 
 mod area;
 mod compare;
+mod fate;
 mod names;
 pub mod trail;
 
 use std::collections::BTreeMap;
 
-use crate::backup::prepare::Catalogues;
 use crate::health::change::area::{Amount, Area};
 use crate::health::change::compare::Comparison;
 use crate::health::record::{Figures, Record};
@@ -20,6 +20,8 @@ use crate::text::format;
 
 /// With fewer new bytes, headers and padding say more about the stored size than the contents do.
 const COMPRESSED_MIN_BYTES: u64 = 512 << 10;
+/// Contents that were stored in at most the first percentage of their length look encrypted if they take the second.
+const STORED_PERCENT: (u64, u64) = (70, 95);
 /// People encrypt a few files themselves. So many in one backup are an alarm, and twice as many in recent ones.
 const ENCRYPTED_MIN: u64 = 10;
 /// From this size on, a few files matter too.
@@ -55,10 +57,9 @@ type Loss = (Suspicion, String);
 /// backups without an alarm, and `spoiled` with one.
 fn of_files(
     snapshot: &Snapshot,
-    catalogues: Catalogues<'_>,
+    mut comparison: Comparison<'_>,
     (earlier, spoiled): (u64, u64),
 ) -> (Option<Loss>, u64) {
-    let mut comparison = Comparison::of(snapshot, catalogues);
     let areas = comparison.areas();
     let is_touched = |area: &Area| {
         area.encrypted.files + area.overwritten.files > 0 || area.deleted.files > area.added.files
@@ -125,6 +126,24 @@ fn deleted(area: &Area, files_min: u64, spoiled: u64) -> Option<String> {
         let (files, all, size) =
             (format::count(deleted.files), format::count(before.files), format::size(deleted.bytes));
         format!("{files} of {all} files ({size}) were deleted")
+    })
+}
+
+/// The loss inside disks, streams and other files whose ends say nothing: a quarter of the job has stopped compressing.
+fn of_opaque(before: &Record, counts: &Statistics, understood_bytes: u64) -> Option<Loss> {
+    let now = measure(Some(before), counts);
+    let mut percents: Vec<u64> =
+        before.days.iter().rev().filter_map(|day| day.stored_percent).take(30).collect();
+    percents.sort_unstable();
+    let (usual, bytes) =
+        (*percents.get(percents.len() / 2)?, now.replaced_bytes?.saturating_sub(understood_bytes));
+    let is_noise = usual <= STORED_PERCENT.0 && now.stored_percent? >= STORED_PERCENT.1;
+    (is_noise && bytes >= LARGE_BYTES.max(counts.total_bytes / 4)).then(|| {
+        let text = format!(
+            "{} were replaced by contents that do not compress, as if encrypted",
+            format::size(bytes)
+        );
+        (Suspicion::Incompressible, text)
     })
 }
 

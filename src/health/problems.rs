@@ -83,7 +83,7 @@ impl Health {
     /// Adds the remaining alarms and what runs have reported, and takes away what people have closed.
     fn complete(&self, mut problems: Vec<Problem>, knowledge: &Knowledge) -> Vec<Problem> {
         for problem in problems.iter_mut().filter(|one| one.alarms.is_empty() && !one.is_critical) {
-            problem.alarms.extend(self.alarm_of_state(problem));
+            problem.alarms.extend(self.alarm_of_state(problem, knowledge));
         }
         // A pause does not silence a host's own channels.
         for reported in

@@ -143,6 +143,9 @@ pub struct Day {
     pub source_bytes: u64,
     #[serde(default)]
     pub stored_bytes: u64,
+    /// The highest in a single run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stored_percent: Option<u64>,
     /// Duration of the longest run. For drills, the recovery time is used.
     #[serde(default)]
     pub seconds: f64,
@@ -241,6 +244,7 @@ impl Record {
         }
         day.source_bytes = figures.source_bytes.unwrap_or(day.source_bytes);
         day.stored_bytes = day.stored_bytes.saturating_add(figures.stored_bytes.unwrap_or(0));
+        day.stored_percent = day.stored_percent.max(figures.stored_percent);
         let took = (attempt.ended.seconds - attempt.began.seconds).max(0) as f64;
         day.seconds = day.seconds.max(figures.recovery_seconds.unwrap_or(took));
         let surplus = self.days.len().saturating_sub(DAYS_MAX);

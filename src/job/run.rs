@@ -60,6 +60,8 @@ pub struct Run<'a> {
     interrupt: &'a Interrupt,
     /// The name of the job's records. Backups without a job often have different sources, so they are not compared.
     pub recorded_as: Option<String>,
+    /// True if the backup does not go to the job's repository. A loss is then told once, and does not stay open.
+    pub is_elsewhere: bool,
     trail: Arc<Mutex<Trail>>,
     /// How far the backup got with its repository.
     pub reached: RefCell<Reached>,
@@ -76,6 +78,7 @@ impl<'a> Run<'a> {
             job,
             interrupt: context.interrupt()?,
             recorded_as,
+            is_elsewhere: false,
             trail,
             reached,
             findings,
@@ -193,10 +196,9 @@ impl<'a> Run<'a> {
 
     fn judge(&self) -> Option<Judge> {
         let mut trail = Trail::load(&self.context.state_dir().ok()?, self.recorded_as.as_ref()?);
-        let (ended, judged) =
-            (self.earlier().and_then(|record| Some(record.done?.ended)), Arc::clone(&self.trail));
+        let (before, judged) = (self.earlier(), Arc::clone(&self.trail));
         Some(Box::new(move |snapshot, catalogues| {
-            trail.judge(snapshot, catalogues, ended);
+            trail.judge(snapshot, catalogues, before.as_ref());
             *lock(&judged) = trail;
         }))
     }
@@ -205,10 +207,11 @@ impl<'a> Run<'a> {
     fn leave_trail(&self, id: SnapshotId) -> Option<String> {
         let mut trail = lock(&self.trail);
         trail.last = Some(Moment { id, time: self.context.clock.now() });
+        let open = if self.is_elsewhere { trail.open.take() } else { trail.open.clone() };
         if let Err(error) = trail.save(&self.context.state_dir().ok()?, self.recorded_as.as_ref()?) {
             self.context.listener.unusable(Local::State, &chain(&error));
         }
-        Some(trail.open.take()?.text)
+        Some(open?.text)
     }
 
     fn destination(&self) -> Result<Destination, Failure> {

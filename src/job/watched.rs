@@ -13,6 +13,7 @@ use crate::health::record::Records;
 use crate::job::hooks;
 use crate::job::request::Request;
 use crate::job::run::{Run, Show, reserve};
+use crate::notify::event::{Outcome as EventOutcome, Severity};
 use crate::notifying::{self, Activity};
 use crate::oversight::{alarms, fleet, stating};
 use crate::settings::model::Job;
@@ -39,7 +40,8 @@ pub fn run_one(request: &Request, context: &Context, job: Option<Job<'_>>, show:
         notifying::begun(context, activity);
     }
     let mut run = Run::new(request, context, job)?;
-    run.recorded_as = job.filter(|_| !is_elsewhere).map(|(name, _)| name.to_owned());
+    let apart = activity.as_ref().and_then(|activity| activity.recorded_as.clone());
+    (run.recorded_as, run.is_elsewhere) = (apart.or(job.map(|(name, _)| name.to_owned())), is_elsewhere);
     let done = match job {
         Some(job) => hooks::around(job, context, || run.back_up(show)),
         None => {
@@ -69,6 +71,12 @@ pub fn run_one(request: &Request, context: &Context, job: Option<Job<'_>>, show:
 fn raise_suspicion(context: &Context, activity: &Activity) {
     let Some(text) = &activity.figures.suspicion else { return };
     let (name, typed) = (&activity.name, escape::shell(&activity.name));
+    if activity.recorded_as.is_some() {
+        context.output.warning(&format!("{name}: {text}"));
+        let (says, severity) = (Some("was found".into()), Some(Severity::Error));
+        let notice = Activity { kind: "mass-change", says, severity, ..activity.clone() };
+        return notifying::tell(context, &notice, EventOutcome::Notice, text);
+    }
     context.output.warning(&format!("{name}: {text}; if that was meant, run `lifeboat notify ack {typed}`"));
     alarms::raise(context, Kind::MassChange);
 }

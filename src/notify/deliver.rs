@@ -317,7 +317,7 @@ impl Notifier<'_> {
             token: &entry.token,
             contact,
             reached: &[],
-            lasting: self.lasting(&entry.event, channel),
+            check_down: self.check_down(entry, channel),
             now: self.now(),
         }
     }

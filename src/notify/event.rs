@@ -182,6 +182,9 @@ pub struct Event {
     pub links: Vec<Link>,
 }
 
+/// The detail of a mass change that names the last snapshot before it.
+pub const LAST_SOUND: &str = "sound_snapshot";
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Link {
     /// The button's text: a word or two.
@@ -223,6 +226,11 @@ impl Event {
 
     pub fn is_problem(&self) -> bool {
         self.outcome.is_bad() || self.is_lasting
+    }
+
+    /// Whether it tells of another loss than `told`, which has the same key.
+    pub fn is_news_after(&self, told: &Event) -> bool {
+        self.details.get(LAST_SOUND).is_some_and(|own| told.details.get(LAST_SOUND) != Some(own))
     }
 
     /// Whether it is about something that is done once, so that no later run would end its failure.

@@ -16,6 +16,7 @@
 
 pub mod alarm;
 pub mod channel;
+mod check_state;
 pub mod deliver;
 pub mod digest;
 pub mod disabled;

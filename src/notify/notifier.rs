@@ -15,7 +15,7 @@ use crate::notify::disabled::DisabledChannels;
 use crate::notify::entry::{Acknowledgement, Delivery, Entry, State};
 use crate::notify::error::NotifyError;
 use crate::notify::event::{Action, Event, EventId, Outcome};
-use crate::notify::model::{Channel, ChannelKind, Directory, Named, Rule};
+use crate::notify::model::{Directory, Named, Rule};
 use crate::notify::outbox::Outbox;
 use crate::notify::route::{Route, RoutingKey, seconds};
 
@@ -84,6 +84,7 @@ impl<'a> Notifier<'a> {
                 event.severity <= open.event.severity
                     && (age < seconds(self.directory.repeat_after) || !open.acknowledged.is_empty())
                     && !self.reached_nobody(open)
+                    && !event.is_news_after(&open.event)
             });
         let action = match event.outcome {
             _ if is_told => Action::Notice,
@@ -114,35 +115,6 @@ impl<'a> Notifier<'a> {
         entry.acknowledged.is_empty()
             && entry.next_step().is_none()
             && recipients.into_iter().all(Delivery::is_lost)
-    }
-
-    /// The words of an open problem that was sent to the same check of Healthchecks as `channel`. A check has one
-    /// state, which neither a success of something else must clear, nor an earlier one that is delivered late.
-    pub(super) fn lasting(&self, event: &Event, channel: &Channel) -> Option<String> {
-        let ChannelKind::Healthchecks { url } = &channel.kind else { return None };
-        let is_same = |name: &String| {
-            let kind = self.directory.channels.get(name).map(|other| &other.kind);
-            matches!(kind, Some(ChannelKind::Healthchecks { url: other }) if other == url)
-        };
-        let holds = |one: &Entry| {
-            let counts = if one.event.key == event.key {
-                one.event.time > event.time
-            } else {
-                one.acknowledged.is_empty()
-            };
-            one.is_open()
-                && counts
-                && !one.event.is_one_off()
-                && one.event.outcome != Outcome::Degraded
-                && one.deliveries.iter().flat_map(|delivery| &delivery.route).any(|hop| is_same(&hop.channel))
-        };
-        self.outbox
-            .list()
-            .ok()?
-            .entries
-            .into_iter()
-            .rfind(holds)
-            .map(|one| format!("{}\n{}", one.event.title, one.event.text))
     }
 
     /// Whether `name` is a channel with `every`.

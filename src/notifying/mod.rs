@@ -24,7 +24,7 @@ use crate::notify::alarm::{Lapse, advice};
 use crate::notify::deliver::Delivered;
 use crate::notify::entry::Entry;
 use crate::notify::event::Outcome;
-use crate::notify::model::Rule;
+use crate::notify::model::{ChannelKind, Rule};
 use crate::notify::notifier::Raised;
 use crate::notifying::activity::event;
 use crate::repo::remedy::Step;
@@ -82,13 +82,19 @@ fn raise(context: &Context, activity: &Activity, outcome: Outcome, text: &str) -
     }
 }
 
-/// Sends a start event to the monitors that subscribe to it. They raise an alarm unless an end follows soon, which a
-/// laptop cannot promise, and a run at a terminal sends only if it succeeds.
+/// Sends a start event to the monitors that subscribe to it. Healthchecks raises an alarm unless an end follows soon,
+/// which a laptop cannot promise, and a run at a terminal sends only if it succeeds.
 pub fn begun(context: &Context, activity: &Activity) {
-    if is_laptop() || standing::is_seen(context, activity) {
-        return;
-    }
-    let told = raise(context, activity, Outcome::Started, "");
+    let told = EventSender::open(context, activity).and_then(|sender| {
+        let Some(mut sender) = sender else { return Ok(Raised::Nobody) };
+        if is_laptop() || standing::is_seen(context, activity) {
+            let kind = |name: &String| Some(&sender.notifications.directory.channels.get(name)?.kind);
+            for rule in &mut sender.rules {
+                rule.to.retain(|name| !matches!(kind(name), Some(ChannelKind::Healthchecks { .. })));
+            }
+        }
+        sender.raise(activity, Outcome::Started, "")
+    });
     match told {
         Ok(Raised::Queued(..)) => {
             report(context, deliver(context, START_LIMIT, ErrorKind::Interrupted.exit_status()))

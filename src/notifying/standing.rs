@@ -10,7 +10,7 @@ use crate::base::password;
 use crate::base::time::Timestamp;
 use crate::health::awake::ASLEEP_MIN_SECONDS;
 use crate::health::reported::{Reported, Reports};
-use crate::notify::event::{Event, Outcome};
+use crate::notify::event::Outcome;
 use crate::notifying::activity::event;
 use crate::notifying::{Activity, origin};
 use crate::settings::environment::typed_words;
@@ -71,11 +71,6 @@ pub(super) fn is_cut_off(context: &Context, activity: &Activity) -> bool {
     is_scheduled(context) && (context.interrupt_flag().is_set() || has_slept)
 }
 
-/// Whether the list of problems decides when the alarm `event` ends. `timers` asks the scheduler about its own.
-pub fn is_listed(event: &Event) -> bool {
-    !event.is_one_off() && event.kind != "schedule"
-}
-
 /// Enters a bad `outcome` in the list of problems, or takes it off after a good one.
 pub(super) fn enter(
     context: &Context,
@@ -89,7 +84,7 @@ pub(super) fn enter(
     );
     if outcome == Outcome::Ok {
         reports.end(&event.key)?;
-    } else if outcome.is_bad() && is_listed(&event) {
+    } else if outcome.is_bad() && !event.is_one_off() {
         let (about, repository) = (activity.name.clone(), activity.repository.clone());
         reports.put(&Reported { event, about, repository, command: command_line() })?;
     }

@@ -10,7 +10,6 @@ use crate::notify::entry::Entry;
 use crate::notify::event::{Event, EventId, Outcome};
 use crate::notify::notifier::{Notifier, Raised};
 use crate::notify::route::seconds;
-use crate::notifying::standing::is_listed;
 use crate::notifying::{self, Notifications};
 use crate::oversight::health;
 
@@ -45,7 +44,7 @@ impl<'a> Channels<'a> {
         };
         let told = self.told.values().filter(is_own).map(|entry| &entry.event);
         let goals: BTreeMap<String, _> = health.goals().into_iter().map(|goal| (goal.key(), goal)).collect();
-        for event in told.filter(|event| is_listed(event) && !listed.contains(&event.key)) {
+        for event in told.filter(|event| !event.is_one_off() && !listed.contains(&event.key)) {
             match goals.get(&event.key).filter(|goal| event.outcome == Outcome::Missed && !goal.is_missed) {
                 Some(goal) => self.send(&health.alarm_of_goal(goal), goal.other.is_some())?,
                 None => self.notifier.raise(health.end_of(event), &[])?,
@@ -61,9 +60,9 @@ impl<'a> Channels<'a> {
         };
         let is_due = |alarm: &&Alarm| match alarm.cadence {
             Cadence::Waiting => false,
-            Cadence::Once => {
-                self.told.get(&alarm.event.key).is_none_or(|it| it.acknowledged.is_empty() && !is_recent(it))
-            }
+            Cadence::Once => self.told.get(&alarm.event.key).is_none_or(|it| {
+                it.acknowledged.is_empty() && !is_recent(it) || alarm.event.is_news_after(&it.event)
+            }),
             Cadence::Always => true,
         };
         problem

@@ -104,12 +104,15 @@ fn lingers() -> bool {
     environment::named("USER").is_some_and(|user| Path::new("/var/lib/systemd/linger").join(user).exists())
 }
 
-/// The problem for tasks that are installed but will not start.
-pub fn inactive(context: &Context) -> Option<Problem> {
-    problem(INACTIVE, &inactive_and_active(context)?.0)
+/// Replaces what `problems` say of the configured tasks by what the scheduler says now.
+pub fn refresh(problems: &mut Vec<Problem>, context: &Context) {
+    if let Some((inactive, _)) = inactive_and_active(context) {
+        problems.retain(|one| one.kind != Kind::ScheduleInactive || one.occasion.is_some());
+        problems.extend(problem(INACTIVE, &inactive));
+    }
 }
 
-/// Raises an alarm for each installed task that will not start, and resolves the alarms of the other tasks.
+/// Enters each installed task that will not start in the list of problems, and takes the other tasks off it.
 pub fn watch(context: &Context) -> Option<Problem> {
     let (inactive, active) = inactive_and_active(context)?;
     inactive.iter().for_each(|task| raise(task, context));

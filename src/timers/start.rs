@@ -23,6 +23,7 @@ use crate::settings::{self, environment};
 use crate::store::directory_of;
 use crate::store::error::StoreError;
 use crate::sys::error::SysError;
+use crate::sys::terminal;
 use crate::text::escape;
 use crate::timers::missed::History;
 use crate::timers::place::Place;
@@ -38,6 +39,9 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
         })
     });
     let task = found.inspect_err(|failure| {
+        if terminal::is_attended() {
+            return;
+        }
         if context.has_settings() {
             let text = advice(failure.message(), "lifeboat schedule install");
             notifying::tell(context, &Activity::begin("schedule", name), EventOutcome::Failed, &text);
@@ -120,7 +124,8 @@ fn reason_to_wait(mut choice: RepositoryChoice, context: &Context) -> Option<Str
         choice.urls().filter(|url| directory_of(url).is_none()).map(str::to_owned).collect();
     let has_disk = choice.urls().filter_map(directory_of).any(|dir| !disks::is_away(context, &dir));
     if remote.is_empty() {
-        return (!has_disk).then(|| "the repository's disk is not mounted".into());
+        return (!has_disk)
+            .then(|| format!("the repository's disk is not mounted ({})", escape::text(&choice.url)));
     }
     if is_metered() {
         return Some("the network is metered".into());

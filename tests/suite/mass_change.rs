@@ -5,7 +5,9 @@ use std::ops::Range;
 
 use crate::kit::{Site, document};
 use crate::notify::Hook;
+use crate::portal::client::Portal;
 use crate::program::finish;
+use crate::skip::{are_there, tool};
 use crate::world::noise;
 
 /// Writes the files `numbers` below `www`; `{}` in `name` stands for the number.
@@ -23,6 +25,14 @@ fn letter(number: u64) -> Vec<u8> {
 
 fn ciphertext(number: u64) -> Vec<u8> {
     noise(4000, 1000 + number)
+}
+
+fn picture(number: u64) -> Vec<u8> {
+    [&b"\xff\xd8\xff"[..], &ciphertext(number)].concat()
+}
+
+fn disk(number: u64) -> Vec<u8> {
+    noise(1 << 20, number + 1).iter().flat_map(|byte| [byte % 4, 0]).collect()
 }
 
 fn remove(site: &Site, folder: &str) {
@@ -46,7 +56,26 @@ fn office() -> (Site, String) {
 #[test]
 fn only_a_loss_of_contents_marks_a_snapshot() {
     type Case = (&'static str, Option<&'static str>, fn(&Site));
-    let cases: [Case; 14] = [
+    let cases: [Case; 18] = [
+        ("the start is spared", Some("many-files"), |site| {
+            write(site, "letters/{}", 0..30, |number| [&letter(number)[..2100], &ciphertext(number)].concat())
+        }),
+        ("the start of pictures is spared", Some("many-files"), |site| {
+            write(site, "pictures/{}.jpg", 0..30, picture);
+            back_up(site);
+            remove(site, "pictures");
+            write(site, "pictures/{}.jpg.x7", 0..30, |number| picture(number + 50));
+        }),
+        ("a guest's disk is encrypted inside", Some("incompressible"), |site| {
+            write(site, "guest.img", 0..1, disk);
+            back_up(site);
+            write(site, "guest.img", 0..1, |_| [&disk(0)[..4096], &noise(2 << 20, 1)].concat());
+        }),
+        ("a guest's disk is busy", None, |site| {
+            write(site, "guest.img", 0..1, disk);
+            back_up(site);
+            write(site, "guest.img", 1..2, disk);
+        }),
         ("a small part is deleted", None, |site| {
             write(site, "Documents/{}", 200..300, letter);
             back_up(site);
@@ -171,4 +200,108 @@ fn the_machine_that_watches_a_host_passes_its_mass_change_on_once_and_then_its_e
     site.ok(&["notify", "ack", "www"]);
     back_up(&site);
     assert_eq!(watch(), [subject, &format!("Resolved: {subject}")]);
+}
+
+/// Rescues the state before the mass change; returns the file `name` of it, and the warnings.
+fn rescued(site: &Site, name: &str) -> (Vec<u8>, String) {
+    let run = site.ok(&["rescue", "web1/www", "--before", "mass-change", "--target", "back"]);
+    let file = site.world.path(format!("back{}/{name}", site.world.path("www").display()));
+    (fs::read(file).unwrap(), run.stderr)
+}
+
+#[test]
+#[ignore = "system"]
+fn a_second_loss_has_its_own_sound_snapshot_and_both_outlast_the_thirty_days() {
+    if !are_there(&["faketime"]) {
+        return;
+    }
+    let (site, first) = office();
+    remove(&site, "letters");
+    back_up(&site);
+    write(&site, "new/{}", 300..330, letter);
+    let second = back_up(&site)["snapshot"].as_str().unwrap()[..8].to_owned();
+    write(&site, "new/{}", 300..330, ciphertext);
+    let told = site.ok(&["backup", "www"]).stderr;
+    assert!(
+        told.contains(&format!("before it is {second}")) && told.contains(&format!("after {first}")),
+        "{told}"
+    );
+    assert_eq!(rescued(&site, "new/300").0, letter(300));
+    let kept_later = || {
+        for words in [&["backup", "www"][..], &["forget", "--keep-last", "1"]] {
+            let words =
+                [&["NO_FAKE_STAT=1", "faketime", "-f", "+40d", env!("CARGO_BIN_EXE_lifeboat")], words]
+                    .concat();
+            let run = finish(site.world.sandbox.command_of("env".as_ref(), &words));
+            assert_eq!(run.status, Some(0), "{run:?}");
+        }
+        let listed = site.ok(&["snapshots"]).stdout;
+        [&first, &second].map(|id| listed.contains(id))
+    };
+    assert_eq!(kept_later(), [true; 2]);
+    site.ok(&["notify", "ack", "www"]);
+    assert_eq!(kept_later(), [false; 2]);
+}
+
+#[test]
+fn a_rescue_goes_back_before_an_attack_that_gathers_speed_and_is_acknowledged_halfway() {
+    let (site, sound) = office();
+    for numbers in [0..1, 1..5, 5..20] {
+        write(&site, "letters/{}", numbers, ciphertext);
+        back_up(&site);
+    }
+    site.ok(&["notify", "ack", "www"]);
+    write(&site, "letters/{}", 20..60, ciphertext);
+    let told = site.ok(&["backup", "www"]).stderr;
+    assert!(told.contains(&format!("lost earlier, after {sound}")), "{told}");
+    let (first, warnings) = rescued(&site, "letters/0");
+    assert!(first == letter(0) && !warnings.contains("mass change"), "{warnings}");
+}
+
+#[test]
+fn a_backup_that_is_sent_elsewhere_is_judged_there_and_leaves_no_problem() {
+    let (site, _) = office();
+    let elsewhere =
+        |words: &[&str]| site.ok(&[words, &["--repo", "other", "--identity", "key"]].concat());
+    elsewhere(&["init", "--recipient", &crate::keys::identity(&site.world, "key")]);
+    elsewhere(&["backup", "www"]);
+    write(&site, "letters/{}", 0..60, ciphertext);
+    assert!(elsewhere(&["backup", "www"]).stderr.contains("replaced by noise"));
+    assert!(!elsewhere(&["backup", "www"]).stderr.contains("replaced by noise"));
+    assert!(!site.ok(&["status", "--json"]).stdout.contains("mass-change"));
+    assert_eq!(back_up(&site)["suspicion"], "incompressible");
+}
+
+#[test]
+#[ignore = "system"]
+fn the_first_backup_after_an_upgrade_is_judged_by_what_the_older_release_has_left() {
+    let Some(older) = tool("LIFEBOAT_TEST_OLDER", "an older release") else { return };
+    for (contents, is_harm) in
+        [(ciphertext as fn(u64) -> Vec<u8>, true), (|number| letter(number + 500), false)]
+    {
+        let site = Site::new();
+        write(&site, "letters/{}", 0..30, letter);
+        let run = finish(site.world.sandbox.command_of(older.as_ref(), &["backup", "www", "--json"]));
+        let named = format!("before it is {}", &document(&run)["snapshot"].as_str().unwrap()[..8]);
+        write(&site, "letters/{}", 0..30, contents);
+        assert_eq!(site.ok(&["backup", "www"]).stderr.contains(&named), is_harm);
+    }
+}
+
+#[test]
+fn the_calendar_marks_the_day_and_the_runbook_starts_before_it() {
+    let site = crate::runbook::Site::new();
+    let path = |number: u64| site.path(format!("source/{number}.txt"));
+    let is_marked = [letter, ciphertext].map(|contents| {
+        (0..20).for_each(|number| fs::write(path(number), contents(number)).unwrap());
+        site.ok(&["backup", "home", "--host", "web1"]);
+        Portal::new(&site.world, &[]).get("calendar?host=web1").text().contains("mass change")
+    });
+    assert_eq!(is_marked, [false, true]);
+    site.ok(&["runbook", "init"]);
+    fs::create_dir(site.path("clean")).unwrap();
+    let target = format!("target={}", site.path("clean").display());
+    let mut child = site.spawn(&["runbook", "run", "ransomware", "--input", &target]);
+    assert_eq!(site.attend(&mut child), Some(0), "{:?}", child.wait_with_output());
+    assert_eq!(fs::read(site.path(format!("clean{}", path(0).display()))).unwrap(), letter(0));
 }

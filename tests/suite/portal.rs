@@ -2,6 +2,6 @@
 
 mod access;
 mod chromium;
-mod client;
+pub mod client;
 mod downloads;
 mod histories;

@@ -34,10 +34,15 @@ impl Sandbox {
 
     /// The program with nothing in its environment but a home directory and a search path.
     pub fn command(&self, words: &[&str]) -> Command {
+        self.command_of(Path::new(env!("CARGO_BIN_EXE_lifeboat")), words)
+    }
+
+    /// Another `program` in the same environment.
+    pub fn command_of(&self, program: &Path, words: &[&str]) -> Command {
         if LACKS_SIDE_FILES.get() {
             remove_side_files(self.home.path(), 2);
         }
-        let mut command = Command::new(env!("CARGO_BIN_EXE_lifeboat"));
+        let mut command = Command::new(program);
         command
             .args(words)
             .env_clear()

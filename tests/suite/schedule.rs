@@ -321,6 +321,7 @@ fn the_timer_of_a_job_that_is_gone_is_listed_and_reported() {
     assert_eq!(listed.stdout.matches("orphaned").count(), 4, "{listed:?}");
     assert_eq!(run(&world, &["schedule", "run", "backup-home"]).status, Some(2));
     assert!(hook.subjects()[0].contains("schedule of backup-home failed"), "{:?}", hook.seen());
+    assert!(run(&world, &["status", "--json"]).stdout.contains("nothing called backup-home is scheduled"));
     assert!(run(&world, &["schedule", "install", "--dir", "units"]).stderr.contains("schedule remove"));
 }
 
@@ -678,7 +679,8 @@ fn monitors_report_a_moved_program_and_a_disabled_timer() {
         $0 monitor nagios home | grep 'will not start'
         if $0 watch --once; then exit 1; fi
         $0 schedule install 2>&1 | grep 'started the timers'
-        touch no-show; inactive 0";
+        touch no-show; inactive 1
+        rm no-*; $0 watch --once; touch no-show no-is-enabled; inactive 0";
     let run = without_scheduler(&world.sandbox, script);
     assert_eq!(run.status, Some(0), "{run:?}");
 }

@@ -39,7 +39,7 @@ pub struct Args {
 /// The health that `status` and the monitors report, including installed tasks that will not start.
 pub fn picture(context: &Context) -> Result<Health, Failure> {
     let mut health = health::picture(context, false)?;
-    health.problems.extend(timers::inactive(context));
+    timers::refresh(&mut health.problems, context);
     Ok(health)
 }
 

@@ -156,7 +156,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
 
 /// Checks the objectives once, raises alarms for missed ones, and delivers messages.
 fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result<Document, Failure> {
-    let notifier = notifications.notifier()?;
+    let (notifier, schedule) = (notifications.notifier()?, timers::watch(context));
     let (now, channels) = (notifier.now(), Channels::open(context, notifications)?);
     let mut health = health::picture(context, true)?;
     let is_late = |goal: &&Goal| goal.kind == "backup" && goal.is_alarming(now);
@@ -167,8 +167,6 @@ fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result
     let goals: Vec<Goal> = health.goals().into_iter().cloned().collect();
     health::warn_if_unheard(context, &health);
     channels.follow(&health)?;
-    let schedule = timers::watch(context);
-    health.problems.extend(schedule.clone());
     notifier.send_digest(&health.host, |open| digest(&health, open))?;
     let budget = notifications.directory.wait.max(Duration::from_secs(30));
     let done = notifier.run(budget)?;

@@ -19,7 +19,7 @@ use crate::base::time::Clock as _;
 use crate::repo::tree::ChunkList;
 use crate::sources::folder::Folder;
 use crate::sources::list::xattrs_and_fault;
-use crate::sources::texture::{HEAD_BYTES, Texture};
+use crate::sources::texture::{Ends, Texture};
 use crate::sys::clock::SystemClock;
 use crate::sys::error::SysResult;
 use crate::sys::file::read_onto;
@@ -136,8 +136,7 @@ struct Counting<'s> {
     sink: &'s mut dyn Sink,
     bytes: u64,
     checksum: Option<Digest>,
-    /// The first bytes.
-    head: Vec<u8>,
+    ends: Ends,
 }
 
 impl Sink for Counting<'_> {
@@ -148,7 +147,7 @@ impl Sink for Counting<'_> {
     fn grown(&mut self, len: usize) -> bool {
         let buffer = self.sink.buffer();
         self.checksum.iter_mut().for_each(|checksum| checksum.update(&buffer[buffer.len() - len..]));
-        self.head.extend_from_slice(&buffer[buffer.len() - len..][..len.min(HEAD_BYTES - self.head.len())]);
+        self.ends.feed(&buffer[buffer.len() - len..]);
         self.bytes += len as u64;
         self.sink.grown(len)
     }
@@ -167,7 +166,7 @@ pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Si
     let is_mapped = is_recent && may_be_written(&file);
     let holes = find_holes(&file, &stat);
     let checksum = (is_recent || is_retry).then(|| Digest::new(CrcAlgorithm::Crc64Nvme));
-    let mut count = Counting { sink, bytes: 0, checksum, head: Vec::new() };
+    let mut count = Counting { sink, bytes: 0, checksum, ends: Ends::default() };
     let is_whole = read_content(&mut file, stat.size, &holes, &mut count).map_err(failed)?;
     let after = Stat::of_fd(&file).map_err(|error| dir.error("look at", name, error))?;
     let has_grown = is_whole && after.size > stat.size;
@@ -177,8 +176,8 @@ pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Si
     } else {
         Overrun::End(0)
     };
-    let Counting { sink, bytes: read_bytes, checksum, head } = count;
-    let is_journal = is_whole && head.starts_with(JOURNAL);
+    let Counting { sink, bytes: read_bytes, checksum, ends } = count;
+    let is_journal = is_whole && ends.head.starts_with(JOURNAL);
     let (more, mut fault) = match beyond {
         Overrun::End(more) => (more, None),
         Overrun::Endless(more) => (more, Some(format!("it has no end; its first {more} bytes are kept"))),
@@ -216,7 +215,7 @@ pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Si
         fault: fault.or(unreadable),
         has_changed,
         has_unverified_growth: has_grown && !is_recent && !is_retry,
-        texture: Texture::of(&head),
+        texture: ends.texture(),
         is_journal,
         stat,
     })

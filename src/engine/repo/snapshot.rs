@@ -343,7 +343,10 @@ pub struct Statistics {
     /// Set if this backup found contents of the previous one destroyed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suspicion: Option<Suspicion>,
-    /// While such a loss is suspected and not acknowledged: when the last snapshot before it was finished.
+    /// When the last snapshot before this loss was finished. Without `suspicion`, the loss is too small for an alarm so far.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lost_after: Option<Timestamp>,
+    /// While losses are suspected and not acknowledged: when the last snapshot before all of them was finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sound_until: Option<Timestamp>,
 }

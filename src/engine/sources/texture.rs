@@ -1,10 +1,9 @@
-//! What the start of a file looks like. The catalogue keeps it, so that the next backup can tell an edit from encryption.
+//! What the start and the end of a file look like. The catalogue keeps it, so that the next backup can tell an edit from encryption.
 //!
 //! Entropy alone would not do: pictures and archives are as random as ciphertext. But they begin with a signature or with
 //! a header full of small numbers, and encryption destroys both. The test looks at a few hundred bytes of each file.
 
-/// How much of a file is needed.
-pub const HEAD_BYTES: usize = 2048;
+const HEAD_BYTES: usize = 2048;
 /// Fewer bytes can look random by chance.
 const START_BYTES: usize = 64;
 const WINDOW_BYTES: usize = 256;
@@ -56,9 +55,34 @@ pub enum Texture {
     Noise = 4,
 }
 
+/// The first and the last bytes of a file that is being read.
+#[derive(Debug, Default)]
+pub struct Ends {
+    pub head: Vec<u8>,
+    tail: Vec<u8>,
+}
+
+impl Ends {
+    pub fn feed(&mut self, bytes: &[u8]) {
+        let (head, rest) = bytes.split_at(bytes.len().min(HEAD_BYTES - self.head.len()));
+        self.head.extend_from_slice(head);
+        self.tail.extend_from_slice(&rest[rest.len().saturating_sub(WINDOW_BYTES)..]);
+        self.tail.drain(..self.tail.len().saturating_sub(WINDOW_BYTES));
+    }
+
+    /// Text that ends in noise is not readable: some ransomware spares the start.
+    pub fn texture(&self) -> Texture {
+        let ends_in_noise = || self.tail.len() == WINDOW_BYTES && is_random(&self.tail);
+        match Texture::of(&self.head) {
+            Texture::Readable if !is_compressed(&self.head) && ends_in_noise() => Texture::Binary,
+            texture => texture,
+        }
+    }
+}
+
 impl Texture {
     /// `head` has the first [`HEAD_BYTES`] of a file, or all of it.
-    pub fn of(head: &[u8]) -> Self {
+    fn of(head: &[u8]) -> Self {
         if head.iter().all(|byte| *byte == 0) {
             return Texture::Blank;
         }
@@ -68,7 +92,7 @@ impl Texture {
         if matches!(head, [b'P', b'K', 3, 4, _, _, flags, ..] if flags & 1 == 1) || is_armoured(head) {
             return Texture::Noise;
         }
-        if COMPRESSED.iter().any(|signature| head.starts_with(signature)) {
+        if is_compressed(head) {
             return Texture::Readable;
         }
         let zeros = start.iter().filter(|byte| **byte == 0).count();
@@ -87,6 +111,10 @@ impl Texture {
         let all = [Texture::Blank, Texture::Readable, Texture::Binary, Texture::Noise];
         all.into_iter().find(|one| *one as u8 == number).unwrap_or_default()
     }
+}
+
+fn is_compressed(head: &[u8]) -> bool {
+    COMPRESSED.iter().any(|signature| head.starts_with(signature))
 }
 
 fn distinct(bytes: &[u8]) -> usize {

@@ -10,7 +10,8 @@ use std::path::PathBuf;
 use crate::backup::prepare::Catalogues;
 use crate::base::time::Timestamp;
 use crate::health::change::area::{Amount, Area};
-use crate::health::change::names::{Worth, is_archive, is_area, is_ciphertext, is_document};
+use crate::health::change::fate::{Fate, is_noise_by_nature};
+use crate::health::change::names::{Worth, is_archive, is_area, is_document};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{decode_directory, decode_entry};
 use crate::sources::catalogue::{Catalogue, DirRecord, EntryRecord};
@@ -21,17 +22,6 @@ use crate::sys::stat::FileKind;
 
 /// If so many different files get the same contents, that is no edit.
 const ALIKE_MIN: usize = 10;
-/// Nor is it if a file shrinks to this fraction of its size.
-const SHRUNK_TIMES: u64 = 1000;
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Fate {
-    Deleted,
-    Encrypted,
-    Overwritten,
-    /// It has these other contents now.
-    Edited(u64),
-}
 
 /// A file whose contents are no longer at its path.
 struct Departed {
@@ -76,6 +66,8 @@ pub struct Comparison<'a> {
     before: HashMap<u32, Amount>,
     /// The folder of one file that was encrypted or overwritten.
     pub example: Option<Vec<u8>>,
+    /// The size of the files that are new, or have changed and are of a kind whose ends say what has happened.
+    pub understood_bytes: u64,
 }
 
 impl<'a> Comparison<'a> {
@@ -95,6 +87,7 @@ impl<'a> Comparison<'a> {
             present,
             before,
             example: None,
+            understood_bytes: 0,
         };
         let (mut folders, mut count) = (vec![Self::top()], 0);
         while let Some((path, place)) = folders.pop() {
@@ -178,6 +171,7 @@ impl<'a> Comparison<'a> {
                 contents_of(&is).filter(|(contents, _)| self.present.insert(*contents))
             {
                 let is_noise = is.key.texture == Texture::Noise && !is_document(is.name);
+                self.understood_bytes += is.key.size();
                 self.arrived.push(Arrived { contents, bytes: is.key.size(), is_noise, place });
             }
         }
@@ -188,29 +182,17 @@ impl<'a> Comparison<'a> {
     fn depart(&mut self, folder: &[u8], was: &EntryRecord<'_>, is: Option<&EntryRecord<'_>>, place: Place) {
         let successor = is.and_then(|is| Some((is, contents_of(is)?)));
         let Some((contents, time)) = contents_of(was) else { return };
-        let was_noise = !is_document(was.name)
-            && (was.key.texture == Texture::Noise
-                || was.key.texture == Texture::Unknown && is_ciphertext(was.name));
         let fate = match successor {
             None => Fate::Deleted,
             Some((_, (new, _))) if new == contents => return,
             Some((is, (new, new_time))) => {
                 self.present.insert(new);
-                let is_hidden = (was.key.size(), time) == (is.key.size(), new_time);
-                match (was.key.texture, is.key.texture) {
-                    (_, Texture::Noise) if !was_noise || is_hidden || is.name != was.name => Fate::Encrypted,
-                    (Texture::Readable, Texture::Binary) => Fate::Overwritten,
-                    (Texture::Readable, _)
-                        if is.name == was.name && is.key.size() < was.key.size() / SHRUNK_TIMES =>
-                    {
-                        Fate::Overwritten
-                    }
-                    // Databases empty their files.
-                    (old, Texture::Blank) if old != Texture::Binary || is_document(was.name) => {
-                        Fate::Overwritten
-                    }
-                    _ => Fate::Edited(new),
+                let is_opaque = matches!(is.key.texture, Texture::Unknown | Texture::Blank | Texture::Binary);
+                if !is_opaque || is_document(is.name) || place.worth < Worth::Own {
+                    self.understood_bytes += is.key.size();
                 }
+                let is_hidden = (was.key.size(), time) == (is.key.size(), new_time);
+                Fate::of_replaced(was, is, is_hidden).unwrap_or(Fate::Edited(new))
             }
         };
         let (bytes, place) = (was.key.size(), Place { worth: place.worth.of_file(was.name), ..place });
@@ -218,7 +200,7 @@ impl<'a> Comparison<'a> {
             if fate == Fate::Encrypted || fate == Fate::Overwritten && place.worth == Worth::Own {
                 self.example.get_or_insert_with(|| folder.to_vec());
             }
-            self.departed.push(Departed { contents, bytes, fate, was_noise, place });
+            self.departed.push(Departed { contents, bytes, fate, was_noise: is_noise_by_nature(was), place });
         }
     }
 

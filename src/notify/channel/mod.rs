@@ -89,8 +89,7 @@ pub struct Message<'a> {
     pub contact: Option<&'a Contact>,
     /// The channel's addresses that an earlier attempt has reached.
     pub reached: &'a [String],
-    /// The title of another problem that keeps the same check down.
-    pub lasting: Option<String>,
+    pub check_down: Option<ping::CheckDown>,
     pub now: Timestamp,
 }
 

@@ -9,12 +9,27 @@ use crate::sys::http::HttpRequest;
 /// Maximum body size that servers keep, unless their `ping-body-limit` header says otherwise.
 const BODY_MAX_BYTES: usize = 100_000;
 
+const FLIP: &str =
+    "Nothing is mended. The check goes up for a moment, so that it can alert you of another problem.";
+
+/// A check that other problems keep down.
+#[derive(Clone, Debug)]
+pub struct CheckDown {
+    /// The title and the text of the newest.
+    pub words: String,
+    /// True if the problem at hand needs an alert of its own.
+    pub hides_news: bool,
+}
+
 /// Sends one ping. `rid` ties the start of a run to its end: both carry the run's id in `details.run`.
 pub fn send(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -> Result<Verdict, Verdict> {
     let url = attempt.secret(url)?;
     let event = message.event;
-    let lasting =
-        message.lasting.as_ref().filter(|_| matches!(event.outcome, Outcome::Ok | Outcome::Degraded));
+    let lasting = message
+        .check_down
+        .as_ref()
+        .map(|down| &down.words)
+        .filter(|_| matches!(event.outcome, Outcome::Ok | Outcome::Degraded));
     let reason =
         lasting.map(|words| format!("Still open, until it ends or `lifeboat notify ack`: {words}\n\n"));
     let body = reason.unwrap_or_default() + &message.whole();
@@ -27,6 +42,11 @@ pub fn send(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) ->
         Outcome::Degraded => "",
         Outcome::Partial | Outcome::Failed | Outcome::Missed | Outcome::Damage => "/fail",
     };
+    if what == "/fail" && lasting.is_none() && message.check_down.as_ref().is_some_and(|down| down.hides_news)
+    {
+        let up = HttpRequest::new("POST", extended(url.expose(), "", None));
+        attempt.ask(&up.body("text/plain; charset=utf-8", FLIP))?;
+    }
     let rid = event.details.get("run").filter(|run| is_uuid(run));
     let rid = rid.map(|rid| format!("rid={rid}"));
     let request = HttpRequest::new("POST", extended(url.expose(), what, rid.as_deref()))

@@ -43,7 +43,7 @@ impl Sample {
         let words = Words { title: self.event.title.clone(), text: self.text.clone() };
         Message {
             reached: &[],
-            lasting: None,
+            check_down: None,
             event: &self.event,
             trigger: None,
             action: self.action,

@@ -170,7 +170,7 @@ fn last_mass_change<'a>(
 ) -> Option<(&'a Snapshot, Timestamp)> {
     let job = series(newest);
     let own: Vec<&Snapshot> = list.snapshots.iter().filter(|one| series(one) == job).collect();
-    let [sound, marked] = mass_change::recent(&own, now).pop()?;
+    let [sound, marked] = mass_change::last(&own, now)?;
     let next = own.iter().find(|one| one.time > sound.time).unwrap_or(&marked);
     let latest = sound.finished.max(Timestamp { seconds: next.time.seconds - 1, nanos: 0 });
     // The store's clock may be a little ahead. But the WAL of a database must not be replayed into the attack.
@@ -200,8 +200,12 @@ fn time_of(
     }
     let mut newest = snapshot_list.newest_of_each(now);
     newest.retain(|one| names.is_empty() || names.iter().any(|name| is_selected(name, one)));
-    let times = newest.iter().filter_map(|one| Some(last_mass_change(snapshot_list, one, now)?.1));
-    times.min().ok_or_else(|| {
+    // A clean-up that was acknowledged in one job must not take all others back with it.
+    let times = newest.iter().filter_map(|one| {
+        let (marked, time) = last_mass_change(snapshot_list, one, now)?;
+        Some((!mass_change::is_open(&[one], marked), time))
+    });
+    times.min().map(|(_, time)| time).ok_or_else(|| {
         Failure::usage("no recent snapshot shows a mass change").hint("give a time before the attack instead")
     })
 }

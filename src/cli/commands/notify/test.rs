@@ -149,7 +149,7 @@ fn attempt(
             token: "",
             contact: person,
             reached: &[],
-            lasting: None,
+            check_down: None,
             now,
         };
         match (Attempt { channel, secrets: &secrets, limit: channel.timeout }).send(&message) {

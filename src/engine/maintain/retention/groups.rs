@@ -86,7 +86,7 @@ fn before_mass_changes(snapshots: &[&Snapshot], now: Timestamp) -> Vec<(Snapshot
         "the last before a mass change; stays for 30 days and until that is acknowledged, or until --force";
     const HELD: &str = "the last before some files turned into noise; stays in case more follow";
     let recent = mass_change::recent(snapshots, now).into_iter();
-    let held = mass_change::held(snapshots).map(|sound| (sound.id, HELD));
+    let held = mass_change::held(snapshots).into_iter().map(|sound| (sound.id, HELD));
     recent.flat_map(|[sound, marked]| [(sound.id, WHY), (marked.id, MARKED)]).chain(held).collect()
 }
 

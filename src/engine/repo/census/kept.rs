@@ -11,7 +11,7 @@ use crate::base::time::Timestamp;
 use crate::repo::census::clearance::{Clearance, Revoked};
 use crate::repo::census::{Census, Standing};
 use crate::repo::snapshot::choose::series;
-use crate::repo::snapshot::mass_change::onsets;
+use crate::repo::snapshot::mass_change::{held, is_open, onsets};
 use crate::repo::snapshot::{Snapshot, parse_key, snapshot_key, twins};
 use crate::repo::validity::forget::Decision;
 use crate::repo::validity::visible::Visibility;
@@ -189,6 +189,9 @@ fn last_good(own: &[&Snapshot], now: Timestamp) -> Vec<SnapshotId> {
         own.iter().max_by_key(|one| one.sequence),
         own.iter().rfind(|one| one.faults == 0 && one.missing.is_empty()),
     ];
-    let sound = onsets(own).pop().map(|[sound, _]| sound);
+    let mut onsets = onsets(own);
+    let last = onsets.pop();
+    onsets.retain(|[_, marked]| is_open(own, marked));
+    let sound = onsets.into_iter().chain(last).map(|[sound, _]| sound).chain(held(own));
     chosen.into_iter().flatten().copied().chain(sound).map(|one| one.id).collect()
 }

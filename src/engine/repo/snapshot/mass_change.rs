@@ -8,11 +8,22 @@ use crate::repo::snapshot::Snapshot;
 /// Time for somebody to look at a mass change.
 const RECENT: Duration = Duration::from_secs(30 * 86_400);
 
-/// Each marked snapshot of one job that begins a mass change, after the last sound one. `own` is sorted oldest first.
-pub fn onsets<'s>(own: &[&'s Snapshot]) -> Vec<[&'s Snapshot; 2]> {
-    let is_marked = |one: &Snapshot| one.statistics.suspicion.is_some();
-    let onset = |at: usize| match own[at].statistics.sound_until {
-        Some(_) => Some([held(&own[..=at])?, own[at]]),
+/// The last snapshot before a loss, and the one that is marked for it.
+pub type Onset<'s> = [&'s Snapshot; 2];
+
+fn is_marked(snapshot: &Snapshot) -> bool {
+    snapshot.statistics.suspicion.is_some()
+}
+
+/// Snapshots name each other by time, because copies have other ids.
+fn last_until<'s>(own: &[&'s Snapshot], time: Timestamp) -> Option<&'s Snapshot> {
+    own.iter().copied().rfind(|one| one.time <= time)
+}
+
+/// Where each mass change of one job begins. `own` is sorted oldest first.
+pub fn onsets<'s>(own: &[&'s Snapshot]) -> Vec<Onset<'s>> {
+    let onset = |at: usize| match own[at].statistics.lost_after {
+        Some(time) => Some([last_until(&own[..at], time)?, own[at]]),
         None => (!is_marked(own[at - 1])).then(|| [own[at - 1], own[at]]),
     };
     let mut all: Vec<_> = (1..own.len()).filter(|at| is_marked(own[*at])).filter_map(onset).collect();
@@ -20,16 +31,33 @@ pub fn onsets<'s>(own: &[&'s Snapshot]) -> Vec<[&'s Snapshot; 2]> {
     all
 }
 
-/// The sound snapshot that the newest of `own` asks to be kept. It is named by a time, because copies have other ids.
-pub fn held<'s>(own: &[&'s Snapshot]) -> Option<&'s Snapshot> {
-    let (newest, older) = own.split_last()?;
-    let until = newest.statistics.sound_until?;
-    older.iter().copied().rfind(|one| one.time <= until)
+/// The sound snapshots that the newest of `own` asks to be kept.
+pub fn held<'s>(own: &[&'s Snapshot]) -> Vec<&'s Snapshot> {
+    let Some((newest, older)) = own.split_last() else { return Vec::new() };
+    let times = [newest.statistics.sound_until, newest.statistics.lost_after];
+    times.into_iter().filter_map(|time| last_until(older, time?)).collect()
 }
 
-/// The [`onsets`] that somebody may yet have to look at.
-pub fn recent<'s>(own: &[&'s Snapshot], now: Timestamp) -> Vec<[&'s Snapshot; 2]> {
-    let (mut all, held) = (onsets(own), held(own).map(|one| one.id));
-    all.retain(|[sound, marked]| marked.finished.plus(RECENT) > now || held == Some(sound.id));
-    all
+/// Whether nobody had acknowledged the loss in `marked` when the newest of `own` was made.
+pub fn is_open(own: &[&Snapshot], marked: &Snapshot) -> bool {
+    own.last().and_then(|newest| newest.statistics.sound_until).is_some_and(|until| until < marked.time)
+}
+
+fn is_recent(own: &[&Snapshot], marked: &Snapshot, now: Timestamp) -> bool {
+    marked.finished.plus(RECENT) > now || is_open(own, marked)
+}
+
+/// What somebody may yet have to look at: the onsets, and the eve of each alarm, which has most of a slow attack's files.
+pub fn recent<'s>(own: &[&'s Snapshot], now: Timestamp) -> Vec<Onset<'s>> {
+    let eves = own.windows(2).filter(|pair| !is_marked(pair[0]) && is_marked(pair[1]));
+    let all = onsets(own).into_iter().chain(eves.map(|pair| [pair[0], pair[1]]));
+    all.filter(|[_, marked]| is_recent(own, marked, now)).collect()
+}
+
+/// The last recent onset. Losses in backups that follow one another count as one.
+pub fn last<'s>(own: &[&'s Snapshot], now: Timestamp) -> Option<Onset<'s>> {
+    let all = onsets(own);
+    let [_, newest] = all.last().filter(|[_, marked]| is_recent(own, marked, now))?;
+    let [sound, _] = all.iter().rfind(|[sound, _]| !is_marked(sound)).or(all.first())?;
+    Some([sound, newest])
 }

@@ -1,0 +1,49 @@
+//! A check of Healthchecks has one state for all problems, and alerts only when that changes.
+
+use crate::notify::channel::ping::CheckDown;
+use crate::notify::entry::Entry;
+use crate::notify::event::{Action, Event, Outcome, Severity};
+use crate::notify::model::{Channel, ChannelKind};
+use crate::notify::notifier::Notifier;
+
+/// Whoever was alerted less long ago has yet to look, and will find the new problem too.
+const FRESH_SECONDS: i64 = 3600;
+
+impl Notifier<'_> {
+    /// What keeps the check of `channel` down, besides `entry`. Neither a success of something else may clear it, nor
+    /// an earlier one that is delivered late.
+    pub(super) fn check_down(&self, entry: &Entry, channel: &Channel) -> Option<CheckDown> {
+        let ChannelKind::Healthchecks { url } = &channel.kind else { return None };
+        let (event, entries) = (&entry.event, self.outbox.list().ok()?.entries);
+        let is_same = |name: &String| {
+            let kind = self.directory.channels.get(name).map(|other| &other.kind);
+            matches!(kind, Some(ChannelKind::Healthchecks { url: other }) if other == url)
+        };
+        let holds = |one: &&Entry| {
+            let counts = if one.event.key == event.key {
+                one.is_open() && one.event.time > event.time
+                    || entry.closes.contains(&one.event.id) && event.is_news_after(&one.event)
+            } else {
+                one.is_open() && one.acknowledged.is_empty()
+            };
+            counts
+                && !one.event.is_one_off()
+                && one.event.outcome != Outcome::Degraded
+                && one.deliveries.iter().flat_map(|delivery| &delivery.route).any(|hop| is_same(&hop.channel))
+        };
+        let others: Vec<&Entry> = entries.iter().filter(holds).collect();
+        let is_new = entry.trigger.is_none() || others.iter().any(|one| entry.closes.contains(&one.event.id));
+        // Runs that fail together have one cause. A loss has another, and so has whatever follows an old kit.
+        let is_apart = |first: &Event| {
+            event.time.seconds - first.time.seconds > FRESH_SECONDS
+                && (first.is_lasting || event.is_lasting && event.severity >= Severity::Error)
+        };
+        let firsts = others.iter().map(|one| one.trigger.as_ref().unwrap_or(&one.event));
+        let mut older = firsts.filter(|first| first.time < event.time).peekable();
+        let hides_news =
+            entry.action == Action::Trigger && is_new && older.peek().is_some() && older.all(is_apart);
+        others
+            .last()
+            .map(|one| CheckDown { words: format!("{}\n{}", one.event.title, one.event.text), hides_news })
+    }
+}
