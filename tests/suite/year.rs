@@ -5,7 +5,7 @@ use std::process::Command;
 use crate::program::finish;
 use crate::skip::{are_there, has_root, tool};
 
-fn play(machine: &str, channel: &str, events: &[&str]) {
+fn play(words: &str, events: &[&str]) {
     if !has_root()
         || !are_there(&["faketime", "script", "ip"])
         || tool("LIFEBOAT_TEST_DEBIAN", "a stock Debian").is_none()
@@ -13,7 +13,7 @@ fn play(machine: &str, channel: &str, events: &[&str]) {
         return;
     }
     let mut year = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/year/run"));
-    year.args([machine, channel, "--only", &events.join(",")]).env("LB", env!("CARGO_BIN_EXE_lifeboat"));
+    year.args(words.split(' ')).args(["--only", &events.join(",")]).env("LB", env!("CARGO_BIN_EXE_lifeboat"));
     let run = finish(year);
     assert_eq!(run.status, Some(0), "{}\n{}", run.stdout, run.stderr);
 }
@@ -22,11 +22,15 @@ fn play(machine: &str, channel: &str, events: &[&str]) {
 #[ignore = "system"]
 fn a_servers_check_goes_down_for_harm_and_for_nothing_else() {
     let harmless = "mistyped-copy,journal-being-written,host-renamed";
-    play("server", "healthchecks", &[harmless, "encrypt-starts,bad-sector,kit-outdated,keeps-restarting"]);
+    play("server healthchecks", &[harmless, "attack-behind-old-kit,bad-sector,keeps-restarting"]);
 }
 
 #[test]
 #[ignore = "system"]
 fn a_laptop_catches_up_in_silence() {
-    play("laptop", "webhook", &["week-off,reboot-during-backup,on-battery,mistyped-check-on-terminal"]);
+    play(
+        "laptop webhook",
+        &["week-off,reboot-during-backup,shutdown-during-backup,on-battery,mistyped-check-on-terminal"],
+    );
+    play("laptop mail --cron", &["week-off"]);
 }

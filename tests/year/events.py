@@ -7,6 +7,7 @@ FAULTS: yields what makes the fault visible, and then does the part of the mendi
 
 import gzip
 import os
+import signal
 import socket
 import threading
 from pathlib import Path
@@ -84,8 +85,8 @@ def journal_being_written(m):
     path.unlink()
 
 
-def reboot_during_backup(m):
-    m.cuts_backup = True
+def reboot_during_backup(m, how=signal.SIGKILL):
+    m.cuts_backup = how
     m.past_backup()
     was_missed, m.cuts_backup = m.cuts_backup, False
     assert not was_missed, "no backup was interrupted"
@@ -101,6 +102,7 @@ def host_renamed(m):
     """The old kit would rescue the old name, so it is renewed."""
     socket.sethostname(f"ark{m.days}")
     assert m.run("lifeboat kit create --output /root/kit.tar").returncode == 0, "the kit cannot be renewed"
+    m.start("lifeboat-forget-main")  # It may come before the first backup under the new name.
     renamed = m.now
     while m.now < renamed + m.rpo:
         yield
@@ -172,6 +174,7 @@ HARMLESS = {
     "journal-being-written": journal_being_written,
     "reboot": lambda m: m.boot(),
     "reboot-during-backup": reboot_during_backup,
+    "shutdown-during-backup": lambda m: reboot_during_backup(m, signal.SIGTERM),
     "disk-briefly-away": disk_briefly_away,
     "host-renamed": host_renamed,
     **LAPTOP_ONLY,
@@ -181,6 +184,7 @@ DESTRUCTIVE = {
     "encrypt-with-suffix": lambda m: rewrite(m, below(HOME), name=lambda name: name + ".locked"),
     "encrypt-random-names": lambda m: rewrite(m, below(HOME), name=lambda _: m.rng.randbytes(8).hex()),
     "encrypt-starts": lambda m: rewrite(m, below(HOME), lambda data: m.rng.randbytes(len(data[:4096])) + data[4096:]),
+    "encrypt-all-but-starts": lambda m: rewrite(m, below(HOME), lambda data: data[:2048] + m.rng.randbytes(len(data[2048:]))),
     "encrypt-times-kept": lambda m: rewrite(m, below(HOME), keeps_times=True),
     "encrypt-pictures": lambda m: rewrite(m, below(HOME, "*.png")),
     "encrypt-over-a-week": encrypt_over_a_week,
@@ -202,7 +206,10 @@ FAULTS = {
     "disk-away": temporarily(UNPLUG, PLUG_IN, "rpo"),
     "keeps-restarting": keeps_restarting,
 }
+# A fault that somebody has heard of and ignores, and a harm that follows it.
+OVERLAPS = {"attack-behind-old-kit": ("kit-outdated", "encrypt-in-place"),
+            "failure-behind-old-kit": ("kit-outdated", "source-missing")}
 
 
 def names(is_laptop):
-    return [name for name in [*HARMLESS, *DESTRUCTIVE, *FAULTS] if is_laptop or name not in LAPTOP_ONLY]
+    return [name for name in [*HARMLESS, *DESTRUCTIVE, *FAULTS, *OVERLAPS] if is_laptop or name not in LAPTOP_ONLY]

@@ -46,6 +46,13 @@ def enter(root, program):
     sh(PLUG_IN)
 
 
+def wait_for_all():
+    """As process 1, this one inherits whatever was left in the background."""
+    with contextlib.suppress(ChildProcessError):
+        while True:
+            os.wait()
+
+
 def seconds(span):
     return sum(int(n) * {"s": 1, "m": MINUTE, "h": HOUR, "d": DAY}[u] for n, u in re.findall(r"(\d+)([a-z])", span))
 
@@ -119,20 +126,22 @@ class Machine:
         return done
 
     def cut_off(self, line):
-        """Loses power during a backup: a lease makes the kernel kill it when it opens a new file."""
+        """Loses power, or shuts down, during a backup: a lease makes the kernel signal it when it opens a new file."""
         with open("/var/log/last-words", "w") as bait:
             print(self.now, file=bait, flush=True)
             gated = ["sh", "-c", 'read -r _; exec "$@"', "sh", *self.clocked(shlex.split(line))]
             child = subprocess.Popen(gated, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, start_new_session=True)
             fcntl.fcntl(bait, fcntl.F_SETLEASE, fcntl.F_WRLCK)
             fcntl.fcntl(bait, fcntl.F_SETOWN, -child.pid)
-            fcntl.fcntl(bait, fcntl.F_SETSIG, signal.SIGKILL)
-            child.communicate()
-        with contextlib.suppress(ChildProcessError):
-            while True:
-                os.waitpid(-child.pid, 0)
-        self.trace(f"power lost; the backup ended with {child.returncode}")
-        self.cuts_backup = child.returncode != -signal.SIGKILL and self.cuts_backup
+            fcntl.fcntl(bait, fcntl.F_SETSIG, self.cuts_backup or signal.SIGKILL)
+            child.stdin.close()
+            while child.poll() is None and fcntl.fcntl(bait, fcntl.F_GETLEASE) == fcntl.F_WRLCK:
+                time.sleep(0.01)
+            was_cut = fcntl.fcntl(bait, fcntl.F_GETLEASE) != fcntl.F_WRLCK
+        child.wait()
+        wait_for_all()
+        self.trace(f"switched off; the backup ended with {child.returncode}")
+        self.cuts_backup = not was_cut and self.cuts_backup
         self.now += 5 * MINUTE
         self.boot()
 
@@ -154,6 +163,12 @@ class Machine:
             self.failures[name] = self.failures.get(name, 0) + 1
             self.starts[name] = self.now + (seconds(*setting(unit, "RestartSec")) if self.failures[name] < 2 else DAY)
 
+    def enabled(self):
+        return sorted(path.stem for path in Path("/run/systemd/enabled").iterdir())
+
+    def catches_up(self, name, was_off):
+        return not was_off or setting(f"{name}.timer", "Persistent") == ["true"]
+
     def delay(self, name):
         return self.rng.randint(0, seconds("".join(setting(f"{name}.timer", "RandomizedDelaySec"))))
 
@@ -162,8 +177,7 @@ class Machine:
 
     def until(self, end):
         while True:
-            enabled = sorted(path.stem for path in Path("/run/systemd/enabled").iterdir())
-            self.due = {name: self.due.get(name) or self.next_run(name) for name in enabled}
+            self.due = {name: self.due.get(name) or self.next_run(name) for name in self.enabled()}
             for path in Path("/run/systemd/queued").iterdir():
                 self.starts[path.name] = self.now
                 path.unlink()
@@ -190,8 +204,7 @@ class Machine:
         self.trace("boots" if is_off else "wakes")
         for name, when in self.due.items():
             if when < self.now:
-                catches_up = not is_off or setting(f"{name}.timer", "Persistent") == ["true"]
-                self.due[name] = self.now + self.delay(name) if catches_up else None
+                self.due[name] = self.now + self.delay(name) if self.catches_up(name, is_off) else None
 
     def to(self, hour, days_off=0):
         """Plays until the next time that the machine is on at that hour."""

@@ -13,7 +13,7 @@ import shutil
 import sys
 
 import files
-from events import CONFIG, DESTRUCTIVE, FAULTS, HARMLESS, REPO
+from events import CONFIG, DESTRUCTIVE, FAULTS, HARMLESS, OVERLAPS, REPO
 from files import HOME
 from machine import BACKUP, CHECK, DAY, seconds
 
@@ -74,6 +74,10 @@ class Oracle:
         return self.expect(not problems, f"status lists {describe(problems)}")
 
     def play(self, name):
+        if name in OVERLAPS:
+            ignored, name = OVERLAPS[name]
+            list(FAULTS[ignored](self.m))
+            self.day()
         self.name, before = name, self.violations
         self.m.trace(f"== {name}")
         self.receiver.alerts.clear()

@@ -93,10 +93,12 @@ class Healthchecks(Receiver):
     """Follows Check.ping and Check.get_status in Healthchecks' hc/api/models.py. Only a flip alerts."""
 
     options = "--tell http://127.0.0.1:8025/ping/0b7e4c52-1d3a-4f60-8c19-52aa7d0e6f31 --tell-as healthchecks"
-    grace, pinged, started, run_id = 2 * HOUR, None, None, None
+    grace, pinged, started, run_id, cleared = 2 * HOUR, None, None, None, None
 
     def down(self, text):
         if not self.open:
+            # "Up" and "down" within the same minute tell the reader that the check is down for a new reason.
+            self.all_clears -= self.cleared == self.m.now
             self.alert("check", text)
 
     def tick(self):
@@ -118,6 +120,7 @@ class Healthchecks(Receiver):
             if has_failed:
                 self.down(body)
             elif self.open:
+                self.cleared = self.m.now
                 self.resolve("check")
 
 

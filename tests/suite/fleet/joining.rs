@@ -4,6 +4,8 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
 use super::{ADMIN, Fleet, NIGHTLY};
+use crate::plan_runs::can_confine;
+use crate::schedule::without_scheduler;
 use crate::world::files_below;
 
 const JOIN: &str = "setup --join ../admin/web.join data --schedule never";
@@ -150,4 +152,17 @@ fn a_key_is_added_once_for_each_set_of_rights() {
         fs::write(file, "damaged").unwrap();
     }
     assert!(is_new(&web));
+}
+
+#[test]
+#[ignore = "system"]
+fn a_laptop_in_a_fleet_may_be_away_for_a_week_and_not_for_two() {
+    let Some(fleet) = Fleet::new("[objectives]\nrpo = '26h'").filter(|_| can_confine()) else { return };
+    fleet.machine("web");
+    fleet.ends(ADMIN, "+0d", "host add web", 0);
+    let script = "printf cron > /proc/$$/comm; $0 setup --join admin/web.join web/data --laptop; true";
+    let run = without_scheduler(&fleet.world.sandbox, script);
+    assert_eq!(run.status, Some(0), "{run:?}");
+    fleet.ends(ADMIN, "+9d", "watch --once", 0);
+    fleet.ends(ADMIN, "+14d", "watch --once", 5);
 }
