@@ -35,6 +35,8 @@ use crate::text::{escape, format};
 pub const SYSTEM_FILE: &str = "/etc/lifeboat/lifeboat.toml";
 /// The file beside the configuration in which `setup` saves the URL of the webhook.
 pub const HOOK_FILE: &str = "lifeboat.hook";
+/// The file beside the configuration with the key that `setup` makes.
+pub const KEY_FILE: &str = "lifeboat.key";
 /// The start of a configuration that `setup` has written.
 pub const MARK: &str = "# Made by `lifeboat setup`";
 

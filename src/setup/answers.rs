@@ -15,6 +15,7 @@ use crate::inventory::cover::Jobs;
 use crate::oversight::inventory::jobs;
 use crate::schedule::calendar::{Calendar, EXPECTED};
 use crate::schedule::later::is_laptop;
+use crate::settings::KEY_FILE;
 use crate::settings::model::{JobSettings, Settings};
 use crate::settings::retention::RetentionSettings;
 use crate::settings::{self, HOOK_FILE, MARK};
@@ -140,7 +141,7 @@ impl Answers {
             }
             (Some(file), _) => OwnKey::Identity(absolute(file)),
             (None, Some(file)) => OwnKey::Passphrase(absolute(file)),
-            (None, None) => OwnKey::Identity(absolute(path.with_file_name("lifeboat.key"))),
+            (None, None) => OwnKey::Identity(absolute(path.with_file_name(KEY_FILE))),
         };
         let rights = match invitation {
             Some(invitation) => join::admitted(invitation, &url, &key, context)?,

@@ -21,6 +21,7 @@ use crate::kit;
 use crate::repo::keys::certificate::ANY_HOST;
 use crate::repo::keys::slots::{NewSlot, create_slot};
 use crate::runbook::library;
+use crate::settings::KEY_FILE;
 use crate::settings::global::GlobalArgs;
 use crate::settings::model::Settings;
 use crate::settings::repository::RepositorySettings;
@@ -49,7 +50,7 @@ pub fn missing(new: &[&String], context: &Context) -> Result<Vec<Step>, Failure>
         let key = match (repository.identity_file.first(), &repository.passphrase_file) {
             (Some(file), _) => OwnKey::Identity(file.clone()),
             (None, Some(file)) if !needs_kit => OwnKey::Passphrase(file.clone()),
-            (None, _) => OwnKey::Identity(destination(context)?.with_file_name("lifeboat.key")),
+            (None, _) => OwnKey::Identity(destination(context)?.with_file_name(KEY_FILE)),
         };
         lost.entry(key).or_default().push(name.clone());
     }

@@ -384,3 +384,30 @@ fn a_link_in_the_job_does_not_pass_for_the_directory_that_it_leads_to() {
         assert_eq!((run.status, run.stderr.contains("PATH differs")), (Some(status), status == 2), "{run:?}");
     }
 }
+
+#[test]
+fn the_key_of_setup_follows_its_repository_to_a_new_disk_and_to_a_new_address() {
+    let machine = machine();
+    assert_eq!(set_up(&machine, "old").status, Some(0));
+    let ok = |line: &str| {
+        let run = machine.run(&line.split(' ').collect::<Vec<_>>());
+        assert_eq!(run.status, Some(0), "{line}: {run:?}");
+        run.stdout
+    };
+    fs::remove_dir_all(machine.path("old")).unwrap();
+    assert!(machine.run(&["backup", "files"]).stderr.contains("`lifeboat init`"));
+    ok("init");
+    ok("backup --all");
+    assert!(ok("status").contains("the kit's key no longer opens"));
+    assert!(ok("snapshots --repo ./old").contains("files"));
+
+    let file = machine.path(".config/lifeboat/lifeboat.toml");
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace("/old\"", "/new\"")).unwrap();
+    ok("init --like ./old --other-identity .config/lifeboat/lifeboat.key");
+    ok("copy --repo ./old --identity .config/lifeboat/lifeboat.key --to main");
+    fs::remove_dir_all(machine.path("old")).unwrap();
+    ok("check --read-data");
+    ok("kit create --key-inside --output new-kit.tar");
+    ok("kit test");
+    ok("backup files");
+}

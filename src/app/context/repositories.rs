@@ -9,6 +9,7 @@ use crate::app::secrets::{OtherKeys, PassphraseSource};
 use crate::maintain::lock::windows::Windows;
 use crate::repo::open::stores::Stores;
 use crate::schema::mistake::nearest;
+use crate::settings::KEY_FILE;
 use crate::settings::hours;
 use crate::settings::model::JobSettings;
 use crate::settings::repository::RepositorySettings;
@@ -31,15 +32,8 @@ impl Context {
                     }
                     _ => {
                         // What this machine records about a repository must not depend on how it is spelled.
-                        let is_it = |one: &RepositorySettings| {
-                            one.replica.is_empty() && place::is_same(&one.url, &url)
-                        };
-                        let name = settings
-                            .repository
-                            .iter()
-                            .find(|(_, one)| is_it(one))
-                            .map(|(name, _)| name.clone());
-                        Ok(self.keys(RepositoryChoice { name, url, ..RepositoryChoice::default() }, None))
+                        let name = self.configured_at(&url).map(|(name, _)| name.clone());
+                        Ok(RepositoryChoice { name, ..self.choice_at(url) })
                     }
                 },
             };
@@ -95,7 +89,7 @@ impl Context {
                 }
                 choice
             }
-            None => self.keys(RepositoryChoice { url, ..RepositoryChoice::default() }, None),
+            None => self.choice_at(url),
         };
         if let Some((identity_files, passphrase)) = keys.given() {
             (choice.identity_files, choice.passphrase) = (identity_files, passphrase);
@@ -107,6 +101,29 @@ impl Context {
     /// The address of a repository as it was typed, with the home directory written out.
     pub fn address(&self, url: &str) -> String {
         self.environment.home().address(url, Path::new(""))
+    }
+
+    fn configured_at(&self, url: &str) -> Option<(&String, &RepositorySettings)> {
+        self.settings()
+            .ok()?
+            .repository
+            .iter()
+            .find(|(_, one)| one.replica.is_empty() && place::is_same(&one.url, url))
+    }
+
+    /// The key file that `setup` has made for the repository at `url`, which then has no passphrase to ask for. The
+    /// key of a host that has joined a fleet does not count: it has few rights, and must not gain more.
+    pub fn key_of_setup(&self, url: &str) -> Option<&Path> {
+        let file = self.configured_at(url)?.1.identity_file.first()?;
+        (file.ends_with(KEY_FILE) && file.exists() && self.is_made_by_setup()).then_some(file)
+    }
+
+    fn choice_at(&self, url: String) -> RepositoryChoice {
+        let mut choice = self.keys(RepositoryChoice { url, ..RepositoryChoice::default() }, None);
+        if choice.identity_files.is_empty() && choice.passphrase.is_none() {
+            choice.identity_files.extend(self.key_of_setup(&choice.url).map(Path::to_owned));
+        }
+        choice
     }
 
     fn choice(&self, name: &str, repository: &RepositorySettings) -> RepositoryChoice {

@@ -14,12 +14,14 @@ use crate::app::secrets::{OtherKeys, PassphraseSource, ask_new};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
+use crate::kit;
 use crate::maintain::lock::versions::is_ours;
 use crate::repo::config::ConfigError;
 use crate::repo::init;
 use crate::repo::open::Repository;
 use crate::repo::open::pin::Known;
 use crate::repo::open::stores::Expect;
+use crate::setup::key::recipient;
 use crate::store::Store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -45,6 +47,8 @@ const KEYS: &str = ObjectKind::Slot.prefix();
 /// Without a recipient, it asks for a passphrase on a terminal, or takes one from the usual sources. The new
 /// repository has one key slot for each recipient, each with all rights: give hosts keys with fewer rights by
 /// `lifeboat key add --role writer`. Copy the fingerprint that it prints into the configuration.
+///
+/// At the address in a configuration of `setup`, as on a replaced disk, the recipient is this machine's key.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat init --repo /backup/repo": "Ask for a passphrase, which gives all rights.",
@@ -205,7 +209,11 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     context.question_settings();
     let mut recipients = read_recipients(&args.recipient)?;
     choice.urls().try_for_each(|url| check_empty(url, &choice, context))?;
-    if args.passphrase || recipients.is_empty() {
+    let own = context.key_of_setup(&choice.url).filter(|_| recipients.is_empty());
+    if let Some(file) = own {
+        recipients = read_recipients(&[recipient(file)?])?;
+    }
+    if args.passphrase || recipients.is_empty() || own.is_some() && choice.passphrase.is_some() {
         let passphrase = match &choice.passphrase {
             Some(source) if *source != PassphraseSource::Terminal => source.read("New passphrase: ")?,
             _ => ask_new("New passphrase: ")?,
@@ -246,6 +254,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         context.output.warning(Failure::from(error).message());
     }
     let repository = Repository::from_parts(client, config, keyring, choice.fingerprint.as_deref(), paths)?;
+    kit::look_for_key(context, repository.client());
     let fingerprint = repository.config().fingerprint();
     if context.output.json {
         let document = object! {
@@ -263,7 +272,10 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         let slots: Vec<String> = recipients.iter().map(SlotRecipient::describe).collect();
         // Prefer the repository's name: the URL of one replica would bypass the others.
         let next = choice.name.as_ref().unwrap_or(&choice.url);
-        let next = format!("Next: lifeboat backup PATH --repo {}\n", escape::shell(next));
+        let next = match own {
+            Some(_) => "Next: lifeboat backup --all, and lifeboat kit create --output new-kit.tar\n".to_owned(),
+            None => format!("Next: lifeboat backup PATH --repo {}\n", escape::shell(next)),
+        };
         context.output.text(&format!(
             "made a repository at {}\nid           {}\nfingerprint  {fingerprint}\nopens with   \
              {}\n\nKeep the key or passphrase where it survives a disaster: without it, nothing can be \
