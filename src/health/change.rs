@@ -24,6 +24,8 @@ const COMPRESSED_MIN_BYTES: u64 = 512 << 10;
 const STORED_PERCENT: (u64, u64) = (70, 95);
 /// People encrypt a few files themselves. So many in one backup are an alarm, and twice as many in recent ones.
 const ENCRYPTED_MIN: u64 = 10;
+/// So many deleted files need not be half of an area.
+const DELETED_MANY: u64 = 200;
 /// From this size on, a few files matter too.
 const LARGE_BYTES: u64 = 1 << 20;
 /// A smaller dump has little more than its schema.
@@ -61,11 +63,13 @@ fn of_files(
     (earlier, spoiled): (u64, u64),
 ) -> (Option<Loss>, u64) {
     let areas = comparison.areas();
+    let of_dump =
+        comparison.dumps.iter().find_map(|(path, was, bytes)| shrunk_dump(&show_path(path), *was, *bytes));
     let is_touched = |area: &Area| {
         area.encrypted.files + area.overwritten.files > 0 || area.deleted.files > area.added.files
     };
     if !areas.iter().any(is_touched) {
-        return (None, 0);
+        return (of_dump, 0);
     }
     comparison.count_before();
     let example =
@@ -91,7 +95,7 @@ fn of_files(
         comparison.find_duplicates();
         judge(comparison.areas())
     });
-    (loss, areas[0].encrypted.files)
+    (loss.or(of_dump), areas[0].encrypted.files)
 }
 
 fn encrypted(area: &Area, earlier: u64) -> Option<String> {
@@ -122,7 +126,8 @@ fn deleted(area: &Area, files_min: u64, spoiled: u64) -> Option<String> {
         (deleted.files.saturating_sub(added.files + spoiled), deleted.bytes.saturating_sub(added.bytes));
     let is_large = bytes > LARGE_BYTES.max(before.bytes / 2) && files >= 2;
     let is_most = files * 2 > before.files && (before.files >= files_min || is_large);
-    (is_most || is_large && files >= files_min.max(before.files / 10)).then(|| {
+    let is_many = files >= DELETED_MANY.max(before.files / 4);
+    (is_most || is_many || is_large && files >= files_min.max(before.files / 10)).then(|| {
         let (files, all, size) =
             (format::count(deleted.files), format::count(before.files), format::size(deleted.bytes));
         format!("{files} of {all} files ({size}) were deleted")
@@ -149,10 +154,14 @@ fn of_opaque(before: &Record, counts: &Statistics, understood_bytes: u64) -> Opt
 
 /// The loss of most of a database, by the sizes of the dumps in two backups.
 fn of_dumps(before: &BTreeMap<String, u64>, now: &BTreeMap<String, u64>) -> Option<Loss> {
-    now.iter().find_map(|(name, bytes)| {
-        let was = *before.get(name).filter(|was| **was >= DUMP_MIN_BYTES && *bytes < **was / 4)?;
-        let text =
-            format!("the dump of {name} shrank from {} to {}", format::size(was), format::size(*bytes));
-        Some((Suspicion::Shrunk, text))
+    now.iter().find_map(|(name, bytes)| shrunk_dump(&format!("of {name}"), *before.get(name)?, *bytes))
+}
+
+fn shrunk_dump(which: &str, was: u64, bytes: u64) -> Option<Loss> {
+    (was >= DUMP_MIN_BYTES && bytes < was / 4).then(|| {
+        (
+            Suspicion::Shrunk,
+            format!("the dump {which} shrank from {} to {}", format::size(was), format::size(bytes)),
+        )
     })
 }

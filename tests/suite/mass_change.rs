@@ -56,7 +56,18 @@ fn office() -> (Site, String) {
 #[test]
 fn only_a_loss_of_contents_marks_a_snapshot() {
     type Case = (&'static str, Option<&'static str>, fn(&Site));
-    let cases: [Case; 18] = [
+    let cases: [Case; 20] = [
+        ("a third is deleted", Some("shrunk"), |site| {
+            write(site, "thesis/{}", 200..400, letter);
+            write(site, "other/{}", 400..720, letter);
+            back_up(site);
+            remove(site, "thesis");
+        }),
+        ("a small dump has failed", Some("shrunk"), |site| {
+            write(site, "shop.sql.gz", 0..1, |number| letter(number).repeat(30));
+            back_up(site);
+            write(site, "shop.sql.gz", 0..1, |_| b"\x1f\x8b".into());
+        }),
         ("the start is spared", Some("many-files"), |site| {
             write(site, "letters/{}", 0..30, |number| [&letter(number)[..2100], &ciphertext(number)].concat())
         }),
@@ -261,8 +272,7 @@ fn a_rescue_goes_back_before_an_attack_that_gathers_speed_and_is_acknowledged_ha
 #[test]
 fn a_backup_that_is_sent_elsewhere_is_judged_there_and_leaves_no_problem() {
     let (site, _) = office();
-    let elsewhere =
-        |words: &[&str]| site.ok(&[words, &["--repo", "other", "--identity", "key"]].concat());
+    let elsewhere = |words: &[&str]| site.ok(&[words, &["--repo", "other", "--identity", "key"]].concat());
     elsewhere(&["init", "--recipient", &crate::keys::identity(&site.world, "key")]);
     elsewhere(&["backup", "www"]);
     write(&site, "letters/{}", 0..60, ciphertext);

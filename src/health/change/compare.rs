@@ -11,7 +11,7 @@ use crate::backup::prepare::Catalogues;
 use crate::base::time::Timestamp;
 use crate::health::change::area::{Amount, Area};
 use crate::health::change::fate::{Fate, is_noise_by_nature};
-use crate::health::change::names::{Worth, is_archive, is_area, is_document};
+use crate::health::change::names::{Worth, is_archive, is_area, is_document, is_dump};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{decode_directory, decode_entry};
 use crate::sources::catalogue::{Catalogue, DirRecord, EntryRecord};
@@ -68,6 +68,8 @@ pub struct Comparison<'a> {
     pub example: Option<Vec<u8>>,
     /// The size of the files that are new, or have changed and are of a kind whose ends say what has happened.
     pub understood_bytes: u64,
+    /// The dumps that somebody's script has written again, with their old and new sizes.
+    pub dumps: Vec<(Vec<u8>, u64, u64)>,
 }
 
 impl<'a> Comparison<'a> {
@@ -88,6 +90,7 @@ impl<'a> Comparison<'a> {
             before,
             example: None,
             understood_bytes: 0,
+            dumps: Vec::new(),
         };
         let (mut folders, mut count) = (vec![Self::top()], 0);
         while let Some((path, place)) = folders.pop() {
@@ -190,6 +193,9 @@ impl<'a> Comparison<'a> {
                 let is_opaque = matches!(is.key.texture, Texture::Unknown | Texture::Blank | Texture::Binary);
                 if !is_opaque || is_document(is.name) || place.worth < Worth::Own {
                     self.understood_bytes += is.key.size();
+                }
+                if is.name == was.name && is_dump(is.name) && place.worth == Worth::Own {
+                    self.dumps.push((join(folder, is.name), was.key.size(), is.key.size()));
                 }
                 let is_hidden = (was.key.size(), time) == (is.key.size(), new_time);
                 Fate::of_replaced(was, is, is_hidden).unwrap_or(Fate::Edited(new))

@@ -54,6 +54,10 @@ pub fn is_document(name: &[u8]) -> bool {
     is_among(extension(name), DOCUMENTS)
 }
 
+pub fn is_dump(name: &[u8]) -> bool {
+    name.split(|byte| *byte == b'.').skip(1).any(|part| is_among(part, "sql dump pgdump dmp"))
+}
+
 pub fn is_ciphertext(name: &[u8]) -> bool {
     is_among(extension(name), CIPHERTEXTS)
         || name.split(|byte| *byte == b'.').any(|part| part.len() >= CIPHER_NAME_MIN_BYTES)
