@@ -70,7 +70,12 @@ impl Health {
                 .collect(),
             severity: if problem.kind == Kind::MassChange { Severity::Error } else { Severity::Warning },
             job: job.map(|job| job.job.clone()),
-            text: problem.message(),
+            text: loss.iter().fold(problem.message(), |text, loss| {
+                format!(
+                    "{text}\nTo get the files back: lifeboat restore {} --target DIR",
+                    loss.sound.id.short()
+                )
+            }),
             ..Event::new(
                 self.time,
                 host,

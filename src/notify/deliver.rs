@@ -18,7 +18,7 @@ use crate::notify::disabled::{Disabled, fingerprint};
 use crate::notify::entry::{Claim, Delivery, Entry, State};
 use crate::notify::error::NotifyError;
 use crate::notify::event::{Action, EventId, Outcome};
-use crate::notify::model::{Channel, Contact};
+use crate::notify::model::{Channel, ChannelKind, Contact};
 use crate::notify::notifier::Notifier;
 use crate::notify::route::seconds;
 use crate::notify::template::words;
@@ -300,7 +300,10 @@ impl Notifier<'_> {
         let audience = contact.map_or(channel.audience, |contact| contact.audience);
         let zone = contact.map(|contact| contact.zone).unwrap_or_default();
         let opened = entry.trigger.as_ref().filter(|_| entry.action == Action::Resolve);
-        let (others, own) = (entry.others(index), &self.directory.templates);
+        // `setup` makes two channels of one check.
+        let is_check = matches!(channel.kind, ChannelKind::Healthchecks { .. });
+        let (others, own) =
+            (if is_check { String::new() } else { entry.others(index) }, &self.directory.templates);
         let words = words(own, &entry.event, delivery.action, opened, &others, audience, &zone);
         let can_ack = delivery.action == Action::Trigger && entry.action == Action::Trigger;
         let ack_url = self.directory.ack_url.as_ref().filter(|_| can_ack).map(|url| {

@@ -151,6 +151,13 @@ pub fn ended(context: &Context, activity: &Activity, result: &CommandResult) {
             let command = Step::from(remedy.clone()).harmless_line(repo);
             tell(context, activity, outcome, &advice(&format!("{text}\n{}", remedy.advice(repo)), &command));
         }
+        // A command that has found a remedy has put it into the text.
+        _ if matches!(outcome, Outcome::Failed | Outcome::Partial)
+            && standing::is_scheduled(context)
+            && activity.figures.remedy.is_none() =>
+        {
+            tell(context, activity, outcome, &advice(&text, &standing::command_line()));
+        }
         _ => tell(context, activity, outcome, &text),
     }
 }

@@ -25,12 +25,12 @@ const ROUTINES_MAX: usize = 200;
 /// Nobody repeats a slip letter by letter after this long.
 const REPEATED_AFTER: Duration = Duration::from_secs(1800);
 
-fn is_scheduled(context: &Context) -> bool {
+pub(super) fn is_scheduled(context: &Context) -> bool {
     context.environment.get("LIFEBOAT_TASK").is_some()
 }
 
 /// Whether somebody is at the terminal. A runbook calls the others all the same.
-pub(super) fn is_seen(context: &Context, activity: &Activity) -> bool {
+pub fn is_seen(context: &Context, activity: &Activity) -> bool {
     terminal::is_attended() && !is_scheduled(context) && !activity.is_of_any_host
 }
 
@@ -91,7 +91,7 @@ pub(super) fn enter(
     Ok(())
 }
 
-fn command_line() -> String {
+pub(super) fn command_line() -> String {
     typed_words()
         .skip(1)
         .fold("lifeboat".into(), |line, word| format!("{line} {}", shell(&password::hidden_in(&word))))

@@ -12,6 +12,7 @@ use crate::drill::{evidence, saved};
 use crate::health::objectives::Objectives;
 use crate::notify::alarm::advice;
 use crate::notify::event::Outcome as EventOutcome;
+use crate::notifying::standing::is_seen;
 use crate::notifying::{self, Activity};
 use crate::repo::open::Repository;
 use crate::rescue::disks::BOOT;
@@ -38,7 +39,10 @@ pub fn record_and_notify(one: &Rehearsal, id: &str, of_repository: &Activity, co
     let mut activity = Activity { name, job: one.job.clone(), ..of_repository.clone() };
     activity.figures.recovery_seconds =
         (!one.is_sample && !one.snapshots.is_empty()).then_some(one.rto_seconds);
+    let is_rescue = activity.kind == "restore";
     let (outcome, recorded) = match one.verdict() {
+        // Nobody can make a real recovery quicker afterwards, or its data younger. The report has the figures.
+        Verdict::ObjectiveMissed if is_rescue => (EventOutcome::Ok, EventOutcome::Ok),
         Verdict::Passed => (EventOutcome::Ok, EventOutcome::Ok),
         // The data was restored, so record a success; the recorded metrics still show the time taken.
         Verdict::ObjectiveMissed => (EventOutcome::Missed, EventOutcome::Ok),
@@ -57,6 +61,7 @@ pub fn record_and_notify(one: &Rehearsal, id: &str, of_repository: &Activity, co
     }
     let command = match one.verdict() {
         Verdict::Passed => return notifying::tell(context, &activity, outcome, &text),
+        Verdict::Partial if is_rescue && is_seen(context, &activity) => return,
         Verdict::Damage if one.boot.is_none() => "lifeboat check --read-data".to_owned(),
         _ => format!("lifeboat drill report {id}"),
     };

@@ -9,6 +9,7 @@ use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::base::role::Role;
 use crate::maintain::retention::groups::Group;
+use crate::notify::alarm::advice;
 use crate::notify::event::Outcome;
 use crate::notifying::{self, Activity};
 use crate::retention::plan::GroupPlan;
@@ -45,7 +46,7 @@ pub fn report(
         let activity =
             Activity { matter: Some(format!("retention/{name}")), says: Some(says.into()), ..prune };
         if needs_hosts {
-            notifying::tell(context, &activity, Outcome::Partial, &text);
+            notifying::tell(context, &activity, Outcome::Partial, &advice(&text, "lifeboat man fleet"));
         } else {
             notifying::resolve(context, &activity, None);
         }

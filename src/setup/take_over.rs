@@ -48,7 +48,7 @@ pub fn take_over(lost: &Snapshot, context: &Context) -> Result<bool, Failure> {
         Ending::Exited(status) if status == i32::from(ErrorKind::Partial.exit_status()) => Ok(false),
         _ => Err(Failure::new(
             ErrorKind::Failed,
-            "the data are restored, but this machine is not backed up yet",
+            "the data are restored, but the set-up of this machine's backups is not complete",
         )
         .hint("remove the cause, and run `lifeboat setup`")),
     }

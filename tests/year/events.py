@@ -16,6 +16,7 @@ from files import DEBIAN, HOME, LOG, add, below, odt, png, sql, txt, write
 from machine import BACKUP, PLUG_IN, UNPLUG, sh
 
 REPO, CONFIG, DOCUMENTS = Path("/mnt/backup/repo"), Path("/root/.config/lifeboat/lifeboat.toml"), HOME / "documents"
+KEY = CONFIG.with_suffix(".key")
 
 
 def rewrite(m, paths, change=None, name=None, keeps_times=False):
@@ -43,7 +44,8 @@ def missing(path):
 
 def mistyped(line, on_terminal):
     def event(m):
-        assert m.run(f"lifeboat {line}", on_terminal).returncode, f"`{line}` succeeded"
+        # The same mistake, letter by letter and without a terminal, is taken for a cron line: see "own-cron-line".
+        assert m.run(f"lifeboat {line.format(m.days)}", on_terminal).returncode, f"`{line}` succeeded"
     return event
 
 
@@ -142,14 +144,24 @@ def bad_sector(m):
         os.pwrite(pack.fileno(), bytes(4096), 8192)
 
 
+def own_cron_line(m):
+    """A nightly copy to a repository that nobody has made."""
+    place, line = f"/mnt/backup/second{m.days}", "--other-passphrase-file /etc/machine-id"
+    m.run(f"lifeboat copy --to {place} {line}")
+    m.to(12)
+    m.run(f"lifeboat copy --to {place} {line}")
+    yield "day"
+    m.run(f"lifeboat init --repo {place} --like {REPO} --passphrase-file /etc/machine-id --other-identity {KEY}")
+
+
 def keeps_restarting(m):
     m.keeps_restarting = True
     yield "rpo"
     m.keeps_restarting = False
 
 
-TYPOS = {"copy": "copy --to /mnt/bakcup/second", "restore": "restore latest:/home/ana --target /tmp/out",
-         "check": "check --repo /mnt/backup/rpeo"}
+TYPOS = {"copy": "copy --to /mnt/bakcup/{}", "restore": "restore latest:/home/ana{} --target /tmp/out",
+         "check": "check --repo /mnt/backup/rpeo{}"}
 LAPTOP_ONLY = {"on-battery": on_battery, "week-off": lambda m: m.to(10, days_off=7)}
 HARMLESS = {
     "rename-folder": lambda m: sh(f"cd {DOCUMENTS}; n=0; for d in *; do mv $d folder-{m.days}-$((n += 1)); done"),
@@ -195,7 +207,7 @@ DESTRUCTIVE = {
 FAULTS = {
     "source-missing": missing(DEBIAN),
     "repository-deleted": missing(REPO),
-    "key-missing": missing(CONFIG.with_suffix(".key")),
+    "key-missing": missing(KEY),
     "disk-full": temporarily(disk_full, f"mount -o remount,size=1g /run/disk; rm {HOME}/scans.gz"),
     "disk-read-only": temporarily("mount -o remount,bind,ro /mnt/backup", "mount -o remount,bind,rw /mnt/backup"),
     "invalid-configuration": temporarily(f"echo '[job' >>{CONFIG}", f"sed -i '$d' {CONFIG}"),
@@ -204,6 +216,7 @@ FAULTS = {
     "pack-lost": temporarily(lambda m: fresh_pack(m).unlink(), "", "check"),
     "bad-sector": temporarily(bad_sector, "", "reading"),
     "disk-away": temporarily(UNPLUG, PLUG_IN, "rpo"),
+    "own-cron-line": own_cron_line,
     "keeps-restarting": keeps_restarting,
 }
 # A fault that somebody has heard of and ignores, and a harm that follows it.

@@ -188,9 +188,9 @@ class Machine:
             self.starts.pop(name, None)
             if self.due.get(name) == when:
                 del self.due[name]
-            # `watch` is played twice a day, and whenever it is due soon after a boot or a wake.
+            # `watch` is played two or three times a day, and whenever it is due soon after a boot or a wake.
             is_fresh = self.now - self.woke < 80 * MINUTE and not self.keeps_restarting
-            if name != WATCH or is_fresh or when % DAY // HOUR in (5, 11):
+            if name != WATCH or is_fresh or when % DAY // HOUR in ((5, 8, 11) if self.keeps_restarting else (5, 11)):
                 self.start(name)
 
     def night(self, days_off):

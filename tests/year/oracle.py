@@ -10,6 +10,7 @@ import json
 import re
 import shlex
 import shutil
+import socket
 import sys
 
 import files
@@ -126,6 +127,11 @@ class Oracle:
             wrong = sum(back.get(path) != good.get(path) for path in {*good, *back})
             self.expect(not wrong and not done.returncode, f"{wrong} files differ in {snapshot}: {brief([done.stderr])}")
             shutil.rmtree("/tmp/back", ignore_errors=True)
+        alerts = len(self.receiver.alerts)
+        done = m.run(f"lifeboat rescue {socket.gethostname()} --before mass-change --target /tmp/back")
+        self.expect(not done.returncode and files.contents(f"/tmp/back{HOME}") == good, f"the rescue fails: {done.stderr}")
+        self.expect(len(self.receiver.alerts) == alerts, "the rescue raises an alarm")
+        shutil.rmtree("/tmp/back", ignore_errors=True)
         for path in files.below(HOME):
             path.unlink()
         for path, data in good.items():

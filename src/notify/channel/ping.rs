@@ -30,8 +30,7 @@ pub fn send(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) ->
         .as_ref()
         .map(|down| &down.words)
         .filter(|_| matches!(event.outcome, Outcome::Ok | Outcome::Degraded));
-    let reason =
-        lasting.map(|words| format!("Still open, until it ends or `lifeboat notify ack`: {words}\n\n"));
+    let reason = lasting.map(|words| format!("{words}\n\nThat keeps this check down, although:\n"));
     let body = reason.unwrap_or_default() + &message.whole();
     let what = match event.outcome {
         _ if lasting.is_some() || event.is_lasting => "/fail",

@@ -303,7 +303,9 @@ pub fn record(rescue: &Rescue, hosts: Vec<Host>, context: &Context, indexed: &In
     let mut rehearsals: Vec<Rehearsal> = hosts.into_iter().flat_map(|host| host.jobs).collect();
     for one in &mut rehearsals {
         let wanted = objectives(context, one.job.as_deref());
-        one.rpo_wanted_seconds = wanted.rpo.map(|wanted| wanted.as_secs());
+        // Whoever goes back in time wants older data.
+        one.rpo_wanted_seconds =
+            wanted.rpo.filter(|_| rescue.before.is_none()).map(|wanted| wanted.as_secs());
         one.rto_wanted_seconds = wanted.rto.map(|wanted| wanted.as_secs());
     }
     Drill {

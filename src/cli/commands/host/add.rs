@@ -10,7 +10,7 @@ use crate::app::{host_key, opening, replicas};
 use crate::base::role::Role;
 use crate::cli::commands::host::{AddArgs, login};
 use crate::crypto::recipients::SlotRecipient;
-use crate::oversight::health;
+use crate::oversight::{fleet, health};
 use crate::repo::keys::slots::NewSlot;
 use crate::repo::keys::slots::repeat::{self};
 use crate::store::{check_url, directory_of};
@@ -66,6 +66,16 @@ pub fn run(args: &AddArgs, context: &Context) -> CommandResult {
             )
         },
     )?;
+    if !fleet::policies(context)?
+        .iter()
+        .any(|policy| policy.has_retention && policy.repository == choice.title())
+    {
+        context.output.note(
+            "A host cannot forget its snapshots. Unless another machine does, add this to lifeboat.toml here, and run \
+             `lifeboat schedule install`:\n    [fleet.all]\n    \
+             retention = { keep_daily = 14, keep_weekly = 8, keep_monthly = 12 }",
+        );
+    }
     if let Some(problem) = timers::uninstalled(context) {
         context.output.note(&format!("For this machine to watch its hosts, run: {}", problem.command));
     }
