@@ -5,11 +5,10 @@
 
 mod area;
 mod compare;
+mod dumps;
 mod fate;
 mod names;
 pub mod trail;
-
-use std::collections::BTreeMap;
 
 use crate::health::change::area::{Amount, Area};
 use crate::health::change::compare::Comparison;
@@ -28,8 +27,6 @@ const ENCRYPTED_MIN: u64 = 10;
 const DELETED_MANY: u64 = 200;
 /// From this size on, a few files matter too.
 const LARGE_BYTES: u64 = 1 << 20;
-/// A smaller dump has little more than its schema.
-const DUMP_MIN_BYTES: u64 = 64 << 10;
 
 /// How much a backup has found changed, for the monitors. `before` has the job's earlier backups.
 pub fn measure(before: Option<&Record>, counts: &Statistics) -> Figures {
@@ -63,8 +60,7 @@ fn of_files(
     (earlier, spoiled): (u64, u64),
 ) -> (Option<Loss>, u64) {
     let areas = comparison.areas();
-    let of_dump =
-        comparison.dumps.iter().find_map(|(path, was, bytes)| shrunk_dump(&show_path(path), *was, *bytes));
+    let of_dump = comparison.shrunk.take().map(|text| (Suspicion::Shrunk, text));
     let is_touched = |area: &Area| {
         area.encrypted.files + area.overwritten.files > 0 || area.deleted.files > area.added.files
     };
@@ -122,8 +118,10 @@ fn overwritten(area: &Area) -> Option<String> {
 /// Areas with fewer files than `files_min` often halve. Deleting what an intruder has `spoiled` is no further loss.
 fn deleted(area: &Area, files_min: u64, spoiled: u64) -> Option<String> {
     let Area { before, deleted, added, .. } = area;
-    let (files, bytes) =
-        (deleted.files.saturating_sub(added.files + spoiled), deleted.bytes.saturating_sub(added.bytes));
+    let (files, bytes) = (
+        deleted.files.saturating_sub(added.files + spoiled.min(area.deleted_noise)),
+        deleted.bytes.saturating_sub(added.bytes),
+    );
     let is_large = bytes > LARGE_BYTES.max(before.bytes / 2) && files >= 2;
     let is_most = files * 2 > before.files && (before.files >= files_min || is_large);
     let is_many = files >= DELETED_MANY.max(before.files / 4);
@@ -149,19 +147,5 @@ fn of_opaque(before: &Record, counts: &Statistics, understood_bytes: u64) -> Opt
             format::size(bytes)
         );
         (Suspicion::Incompressible, text)
-    })
-}
-
-/// The loss of most of a database, by the sizes of the dumps in two backups.
-fn of_dumps(before: &BTreeMap<String, u64>, now: &BTreeMap<String, u64>) -> Option<Loss> {
-    now.iter().find_map(|(name, bytes)| shrunk_dump(&format!("of {name}"), *before.get(name)?, *bytes))
-}
-
-fn shrunk_dump(which: &str, was: u64, bytes: u64) -> Option<Loss> {
-    (was >= DUMP_MIN_BYTES && bytes < was / 4).then(|| {
-        (
-            Suspicion::Shrunk,
-            format!("the dump {which} shrank from {} to {}", format::size(was), format::size(bytes)),
-        )
     })
 }

@@ -56,7 +56,34 @@ fn office() -> (Site, String) {
 #[test]
 fn only_a_loss_of_contents_marks_a_snapshot() {
     type Case = (&'static str, Option<&'static str>, fn(&Site));
-    let cases: [Case; 20] = [
+    let cases: [Case; 25] = [
+        ("deleted after an attack was undone", Some("shrunk"), |site| {
+            for contents in [ciphertext, letter] {
+                write(site, "letters/{}", 0..60, contents);
+                back_up(site);
+            }
+            remove(site, "letters");
+        }),
+        ("what an attack has left is deleted", None, |site| {
+            write(site, "letters/{}", 0..60, ciphertext);
+            back_up(site);
+            remove(site, "letters");
+        }),
+        ("a dated dump has failed", Some("shrunk"), |site| {
+            write(site, "shop-2027-01-{}.sql", 10..13, |number| letter(number).repeat(30));
+            back_up(site);
+            write(site, "shop-2027-01-{}.sql", 13..14, |_| Vec::new());
+        }),
+        ("a short migration follows a long one", None, |site| {
+            write(site, "00{}.sql", 1..2, |number| letter(number).repeat(30));
+            back_up(site);
+            write(site, "00{}.sql", 2..3, letter);
+        }),
+        ("a database is reset", Some("shrunk"), |site| {
+            write(site, "db.sqlite3", 0..1, disk);
+            back_up(site);
+            write(site, "db.sqlite3", 0..1, |_| disk(0)[..8192].to_vec());
+        }),
         ("a third is deleted", Some("shrunk"), |site| {
             write(site, "thesis/{}", 200..400, letter);
             write(site, "other/{}", 400..720, letter);

@@ -28,6 +28,8 @@ pub struct Area {
     /// Emptied, zeroed or made unreadable in another way.
     pub overwritten: Amount,
     pub deleted: Amount,
+    /// How many of the deleted files were noise.
+    pub deleted_noise: u64,
     pub added: Amount,
 }
 
@@ -37,6 +39,7 @@ impl Area {
         self.encrypted = self.encrypted.plus(inner.encrypted);
         self.overwritten = self.overwritten.plus(inner.overwritten);
         self.deleted = self.deleted.plus(inner.deleted);
+        self.deleted_noise += inner.deleted_noise;
         self.added = self.added.plus(inner.added);
     }
 }

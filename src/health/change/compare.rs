@@ -10,8 +10,9 @@ use std::path::PathBuf;
 use crate::backup::prepare::Catalogues;
 use crate::base::time::Timestamp;
 use crate::health::change::area::{Amount, Area};
+use crate::health::change::dumps;
 use crate::health::change::fate::{Fate, is_noise_by_nature};
-use crate::health::change::names::{Worth, is_archive, is_area, is_document, is_dump};
+use crate::health::change::names::{Worth, is_archive, is_area, is_document};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{decode_directory, decode_entry};
 use crate::sources::catalogue::{Catalogue, DirRecord, EntryRecord};
@@ -28,6 +29,8 @@ struct Departed {
     contents: u64,
     bytes: u64,
     fate: Fate,
+    texture: Texture,
+    /// True if its owner kept it encrypted.
     was_noise: bool,
     place: Place,
 }
@@ -68,8 +71,8 @@ pub struct Comparison<'a> {
     pub example: Option<Vec<u8>>,
     /// The size of the files that are new, or have changed and are of a kind whose ends say what has happened.
     pub understood_bytes: u64,
-    /// The dumps that somebody's script has written again, with their old and new sizes.
-    pub dumps: Vec<(Vec<u8>, u64, u64)>,
+    /// Says which dump or database file has lost most of its contents.
+    pub shrunk: Option<String>,
 }
 
 impl<'a> Comparison<'a> {
@@ -90,7 +93,7 @@ impl<'a> Comparison<'a> {
             before,
             example: None,
             understood_bytes: 0,
-            dumps: Vec::new(),
+            shrunk: None,
         };
         let (mut folders, mut count) = (vec![Self::top()], 0);
         while let Some((path, place)) = folders.pop() {
@@ -141,6 +144,9 @@ impl<'a> Comparison<'a> {
         let left_out = new.as_ref().and_then(|new| decode_directory(new.left_out).ok()).unwrap_or_default().1;
         let [olds, news] =
             [&old, &new].map(|record| record.as_ref().map(DirRecord::entries).unwrap_or_default());
+        if place.worth == Worth::Own && self.shrunk.is_none() {
+            self.shrunk = dumps::shrunk_in(path, olds, news);
+        }
         let mut unmet = olds;
         let added = news.filter(move |is| unmet.seek(is.name).is_none());
         let archives = added.clone().filter(|is| is_archive(is.name) && is.key.texture != Texture::Noise);
@@ -194,9 +200,6 @@ impl<'a> Comparison<'a> {
                 if !is_opaque || is_document(is.name) || place.worth < Worth::Own {
                     self.understood_bytes += is.key.size();
                 }
-                if is.name == was.name && is_dump(is.name) && place.worth == Worth::Own {
-                    self.dumps.push((join(folder, is.name), was.key.size(), is.key.size()));
-                }
                 let is_hidden = (was.key.size(), time) == (is.key.size(), new_time);
                 Fate::of_replaced(was, is, is_hidden).unwrap_or(Fate::Edited(new))
             }
@@ -206,7 +209,14 @@ impl<'a> Comparison<'a> {
             if fate == Fate::Encrypted || fate == Fate::Overwritten && place.worth == Worth::Own {
                 self.example.get_or_insert_with(|| folder.to_vec());
             }
-            self.departed.push(Departed { contents, bytes, fate, was_noise: is_noise_by_nature(was), place });
+            self.departed.push(Departed {
+                contents,
+                bytes,
+                fate,
+                texture: was.key.texture,
+                was_noise: is_noise_by_nature(was),
+                place,
+            });
         }
     }
 
@@ -294,7 +304,10 @@ impl<'a> Comparison<'a> {
                     area.encrypted.add(one.bytes);
                 }
                 _ if one.place.worth < Worth::Own => {}
-                (Fate::Deleted, None) => area.deleted.add(one.bytes),
+                (Fate::Deleted, None) => {
+                    area.deleted.add(one.bytes);
+                    area.deleted_noise += u64::from(one.texture == Texture::Noise);
+                }
                 (Fate::Edited(new), _) if alike.get(&new).is_none_or(|count| *count < ALIKE_MIN) => {}
                 (Fate::Edited(_) | Fate::Overwritten, _) => area.overwritten.add(one.bytes),
             }

@@ -58,6 +58,10 @@ pub fn is_dump(name: &[u8]) -> bool {
     name.split(|byte| *byte == b'.').skip(1).any(|part| is_among(part, "sql dump pgdump dmp"))
 }
 
+pub fn is_database(name: &[u8]) -> bool {
+    is_among(extension(name), "db sqlite sqlite3")
+}
+
 pub fn is_ciphertext(name: &[u8]) -> bool {
     is_among(extension(name), CIPHERTEXTS)
         || name.split(|byte| *byte == b'.').any(|part| part.len() >= CIPHER_NAME_MIN_BYTES)

@@ -11,10 +11,9 @@ use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::health::acknowledged::Acknowledged;
 use crate::health::change::compare::Comparison;
-use crate::health::change::{of_dumps, of_files, of_opaque};
+use crate::health::change::{dumps, of_files, of_opaque};
 use crate::health::record::Record;
-use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
+use crate::repo::snapshot::{Snapshot, Suspicion};
 use crate::sys::error::SysResult;
 use crate::sys::file::{read_json, write_json};
 use crate::text::format;
@@ -80,8 +79,11 @@ impl Trail {
         catalogues: Option<Catalogues<'_>>,
         before: Option<&Record>,
     ) {
-        let (time, dumps) = (snapshot.time, dump_sizes(&snapshot.attachments));
-        let (of_dumps, dump_bytes) = (of_dumps(&self.dumps, &dumps), dumps.values().sum::<u64>());
+        let (time, dumps) = (snapshot.time, dumps::sizes(&snapshot.attachments));
+        let (of_dumps, dump_bytes) = (
+            dumps::shrunk(&self.dumps, &dumps).map(|text| (Suspicion::Shrunk, text)),
+            dumps.values().sum::<u64>(),
+        );
         self.dumps.extend(dumps);
         // An earlier release has left no trail.
         let parent = catalogues.as_ref().and_then(|(old, _)| old.description.snapshot);
@@ -143,17 +145,6 @@ impl Trail {
             (one.is_told, one.sound) = (true, if one.sound.time < sound.time { one.sound } else { sound });
         }
     }
-}
-
-fn dump_sizes(attachments: &[Attachment]) -> BTreeMap<String, u64> {
-    // A base backup does not list its files.
-    let is_dump = |one: &&Attachment| {
-        one.kind == KIND_DATABASE
-            && one.fault.is_none()
-            && one.engine().is_some_and(|engine| !engine.is_base_backup())
-    };
-    let size = |dump: &Attachment| (dump.name.clone(), dump.files.iter().map(|file| file.bytes).sum());
-    attachments.iter().filter(is_dump).map(size).collect()
 }
 
 fn path(state: &Path, job: &str) -> PathBuf {
