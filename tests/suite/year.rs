@@ -22,7 +22,10 @@ fn play(words: &str, events: &[&str]) {
 #[ignore = "system"]
 fn a_servers_check_goes_down_for_harm_and_for_nothing_else() {
     let harmless = "mistyped-copy,journal-being-written,host-renamed";
-    play("server healthchecks", &[harmless, "attack-behind-old-kit,bad-sector,keeps-restarting"]);
+    play(
+        "server healthchecks",
+        &[harmless, "attack-behind-old-kit,bad-sector,beyond-parity,keeps-restarting"],
+    );
 }
 
 #[test]

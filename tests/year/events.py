@@ -139,9 +139,9 @@ def fresh_pack(m):
     return max(set(below(REPO / "packs")) - set(before), key=lambda path: path.stat().st_size)
 
 
-def bad_sector(m):
+def bad_sector(m, count=1):
     with fresh_pack(m).open("r+b") as pack:
-        os.pwrite(pack.fileno(), bytes(4096), 8192)
+        os.pwrite(pack.fileno(), bytes(4096 * count), 8192)
 
 
 def own_cron_line(m):
@@ -215,6 +215,7 @@ FAULTS = {
     "kit-outdated": temporarily(lambda m: sh(f"""sed -i 's/^exclude = ./&"*.tmp{m.days}", /' {CONFIG}"""), ""),
     "pack-lost": temporarily(lambda m: fresh_pack(m).unlink(), "", "check"),
     "bad-sector": temporarily(bad_sector, "", "reading"),
+    "beyond-parity": temporarily(lambda m: bad_sector(m, 20), "", "reading"),
     "disk-away": temporarily(UNPLUG, PLUG_IN, "rpo"),
     "own-cron-line": own_cron_line,
     "keeps-restarting": keeps_restarting,

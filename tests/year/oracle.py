@@ -152,6 +152,8 @@ class Oracle:
         if seen_by == "rpo" and not (self.receiver.alerts and self.problems()):
             m.past_backup()
         self.expect_alarm({"bad-sector": "disk-failing", "kit-outdated": "kit"}.get(self.name))
+        first = "".join(self.receiver.alerts[:1])
+        self.expect(self.name != "disk-away" or re.search("not mounted|no ping", first), f"no cause: {brief([first])}")
         next(steps, None)
         self.expect_resolution()
 
@@ -189,6 +191,8 @@ class Oracle:
 
     def expect_resolution(self):
         typed = self.follow_advice()
+        if self.name == "beyond-parity":
+            self.m.start(CHECK)  # The damaged pack is still there.
         self.day()
         is_closed = self.expect(not self.receiver.open, f"not resolved after {typed}: {brief(self.receiver.open.values())}")
         self.resolved += self.expect_no_problems() and is_closed and self.receiver.all_clears > 0

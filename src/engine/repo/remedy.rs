@@ -12,6 +12,8 @@ use crate::text::escape::shell;
 
 /// Maximum number of snapshots or objects in one command; the next run names the rest.
 const NAMED_MAX: usize = 20;
+/// The step of a backup lacks the job or the paths, which a script adds. People get this.
+const BACKUP_ALL: &str = "lifeboat backup --all";
 
 /// The variants are in the order in which to apply them: whatever can still save data comes first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -81,6 +83,9 @@ impl Step {
     /// The command for a place that has no room to explain it. What needs a decision must not be typed
     /// unread, so this is the repair, which ends by naming and explaining it.
     pub fn harmless_line(&self, repo: Option<&str>) -> String {
+        if *self == Remedy::Backup.into() {
+            return format!("{BACKUP_ALL}; {}", Step::from(Remedy::Repair).line(repo));
+        }
         let is_harmless = !self.needs_decision && !self.command.is_empty();
         if is_harmless { self.line(repo) } else { Step::from(Remedy::Repair).line(repo) }
     }
@@ -169,7 +174,8 @@ impl Remedy {
             Remedy::ReadData => format!("run {command}"),
             Remedy::Backup => {
                 format!(
-                    "run {command} on the hosts concerned, which stores again what their sources still have"
+                    "run `{BACKUP_ALL}` or your usual backup on the hosts concerned, which stores again what their \
+                     sources still have; then repair again"
                 )
             }
             Remedy::TrustStore { .. } => format!(

@@ -42,7 +42,9 @@ pub fn measure(
     verified: &VerifiedPacks,
 ) -> Coverage {
     let part = if options.is_shard { options.read_data } else { ReadData::All };
-    let packs = in_use(context, listing, part);
+    let mut packs = in_use(context, listing, part);
+    // A damaged pack never counts as read. Once its data is stored again, it only waits for a prune.
+    packs.retain(|pack| !context.repository.damage().packs.contains_key(&pack.name));
     let times: Vec<Option<Timestamp>> =
         packs.iter().map(|pack| last_read(context, verified, &pack.name)).collect();
     let is_overdue =
