@@ -150,7 +150,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colours; NO_COLOR in the environment means never')
             [CompletionResult]::new('--whole-machine', '--whole-machine', [CompletionResultType]::ParameterName, 'Back up the whole machine: every local file system, its state and its databases')
             [CompletionResult]::new('--dump-databases', '--dump-databases', [CompletionResultType]::ParameterName, 'Dump every database server that runs, also outside the paths, without asking about each')
-            [CompletionResult]::new('--laptop', '--laptop', [CompletionResultType]::ParameterName, 'This machine is often off or away, so allow 10 days without a backup (default: if it has a battery)')
+            [CompletionResult]::new('--laptop', '--laptop', [CompletionResultType]::ParameterName, 'This machine is often off or away, so allow 12 days without a backup (default: if it has a battery)')
             [CompletionResult]::new('--no-kit', '--no-kit', [CompletionResultType]::ParameterName, 'Do not make a kit')
             [CompletionResult]::new('-y', '-y', [CompletionResultType]::ParameterName, 'Ask no questions, and proceed')
             [CompletionResult]::new('--yes', '--yes', [CompletionResultType]::ParameterName, 'Ask no questions, and proceed')

@@ -146,7 +146,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --color 'When to use colours; NO_COLOR in the environment means never'
             cand --whole-machine 'Back up the whole machine: every local file system, its state and its databases'
             cand --dump-databases 'Dump every database server that runs, also outside the paths, without asking about each'
-            cand --laptop 'This machine is often off or away, so allow 10 days without a backup (default: if it has a battery)'
+            cand --laptop 'This machine is often off or away, so allow 12 days without a backup (default: if it has a battery)'
             cand --no-kit 'Do not make a kit'
             cand -y 'Ask no questions, and proceed'
             cand --yes 'Ask no questions, and proceed'

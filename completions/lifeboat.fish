@@ -149,7 +149,7 @@ always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l whole-machine -d 'Back up the whole machine: every local file system, its state and its databases'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l dump-databases -d 'Dump every database server that runs, also outside the paths, without asking about each'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l laptop -d 'This machine is often off or away, so allow 10 days without a backup (default: if it has a battery)'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l laptop -d 'This machine is often off or away, so allow 12 days without a backup (default: if it has a battery)'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l no-kit -d 'Do not make a kit'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -s y -l yes -d 'Ask no questions, and proceed'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l key-inside -d 'Put a new key into the archive: whoever has the archive can read every backup'

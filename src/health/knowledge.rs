@@ -71,6 +71,8 @@ pub struct Knowledge {
     pub awake: Awake,
     /// True while a backup of a job is running.
     pub is_backing_up: bool,
+    /// The repositories whose disks are away. Only `watch` looks, because a dead mount would hold `status` up.
+    pub unmounted: Vec<String>,
 }
 
 impl Knowledge {

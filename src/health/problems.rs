@@ -1,6 +1,8 @@
 //! The one list of open problems, which `status`, the monitors and the channels show.
 
+use crate::base::role::Role;
 use crate::base::time::Timestamp;
+use crate::health::exposure::Exposure;
 use crate::health::goals::{backup_command, remote_command};
 use crate::health::kind::Kind;
 use crate::health::knowledge::Knowledge;
@@ -19,7 +21,7 @@ impl Health {
     /// All problems, missed objectives first.
     pub fn find_problems(&self, knowledge: &Knowledge) -> Vec<Problem> {
         let missed: Vec<&Goal> = self.goals().into_iter().filter(|goal| goal.is_missed).collect();
-        let mut problems: Vec<Problem> = missed.iter().map(|goal| self.missed(goal)).collect();
+        let mut problems: Vec<Problem> = missed.iter().map(|goal| self.missed(goal, knowledge)).collect();
         let is_told = |kind: &str, name: &str| {
             missed.iter().any(|goal| (&*goal.kind, &*goal.name, &goal.host) == (kind, name, &self.host))
         };
@@ -38,7 +40,16 @@ impl Health {
             problems.extend(self.logs.iter().filter(|log| log.is_of(job)).filter_map(|log| log.problem(job)));
             if let Some(text) = &job.figures.suspicion {
                 let command = match knowledge.losses.get(&job.title()) {
-                    Some(open) => format!("lifeboat diff {} {}", open.sound.id.short(), open.marked.short()),
+                    Some(open) => {
+                        let is_blind =
+                            |key: &Exposure| key.repository == job.repository && key.role == Role::Writer;
+                        let place = if knowledge.exposures.iter().any(is_blind) {
+                            "  # on the maintaining machine"
+                        } else {
+                            ""
+                        };
+                        format!("lifeboat diff {} {}{place}", open.sound.id.short(), open.marked.short())
+                    }
                     None => format!("lifeboat snapshots --host {}", shell(host_name(&job.host))),
                 };
                 problems.push(job.problem(text.clone(), command).of_kind(Kind::MassChange).for_a_person());
@@ -97,7 +108,17 @@ impl Health {
         problems
     }
 
-    fn missed(&self, goal: &Goal) -> Problem {
+    fn missed(&self, goal: &Goal, knowledge: &Knowledge) -> Problem {
+        // A backup that waits for its disk leaves no attempt that would say so.
+        let waits =
+            |job: &JobHealth| job.goals.contains(goal) && knowledge.unmounted.contains(&job.repository);
+        let has_failed = goal.last_outcome.is_some_and(Outcome::is_bad);
+        let cause = if goal.other.is_none() && !has_failed && self.jobs.iter().any(waits) {
+            "; the repository's disk is not mounted"
+        } else {
+            ""
+        };
+        let goal = &Goal { text: format!("{}{cause}", goal.text), ..goal.clone() };
         let is_early = goal.other.is_some() && !goal.is_alarming(self.time) && !goal.is_excused;
         let alarms = match self.jobs.iter().find(|job| is_early && job.goals.contains(goal)) {
             // Another host's first backup is not due yet, but may have failed.

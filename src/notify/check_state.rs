@@ -1,7 +1,7 @@
 //! A check of Healthchecks has one state for all problems, and alerts only when that changes.
 
 use crate::notify::channel::ping::CheckDown;
-use crate::notify::entry::Entry;
+use crate::notify::entry::{Delivery, Entry};
 use crate::notify::event::{Action, Event, Outcome, Severity};
 use crate::notify::model::{Channel, ChannelKind};
 use crate::notify::notifier::Notifier;
@@ -12,13 +12,15 @@ const FRESH_SECONDS: i64 = 3600;
 impl Notifier<'_> {
     /// What keeps the check of `channel` down, besides `entry`. Neither a success of something else may clear it, nor
     /// an earlier one that is delivered late.
-    pub(super) fn check_down(&self, entry: &Entry, channel: &Channel) -> Option<CheckDown> {
+    pub(super) fn check_down(&self, (entry, index): (&Entry, usize), channel: &Channel) -> Option<CheckDown> {
         let ChannelKind::Healthchecks { url } = &channel.kind else { return None };
         let (event, entries) = (&entry.event, self.outbox.list().ok()?.entries);
         let is_same = |name: &String| {
             let kind = self.directory.channels.get(name).map(|other| &other.kind);
             matches!(kind, Some(ChannelKind::Healthchecks { url: other }) if other == url)
         };
+        let goes_there =
+            |all: &[Delivery]| all.iter().flat_map(|one| &one.route).any(|hop| is_same(&hop.channel));
         let holds = |one: &&Entry| {
             let counts = if one.event.key == event.key {
                 one.is_open() && one.event.time > event.time
@@ -29,7 +31,7 @@ impl Notifier<'_> {
             counts
                 && !one.event.is_one_off()
                 && one.event.outcome != Outcome::Degraded
-                && one.deliveries.iter().flat_map(|delivery| &delivery.route).any(|hop| is_same(&hop.channel))
+                && goes_there(&one.deliveries)
         };
         let others: Vec<&Entry> = entries.iter().filter(holds).collect();
         let is_new = entry.trigger.is_none() || others.iter().any(|one| entry.closes.contains(&one.event.id));
@@ -40,8 +42,11 @@ impl Notifier<'_> {
         };
         let firsts = others.iter().map(|one| one.trigger.as_ref().unwrap_or(&one.event));
         let mut older = firsts.filter(|first| first.time < event.time).peekable();
-        let hides_news =
-            entry.action == Action::Trigger && is_new && older.peek().is_some() && older.all(is_apart);
+        let hides_news = entry.action == Action::Trigger
+            && is_new
+            && !goes_there(&entry.deliveries[..index])
+            && older.peek().is_some()
+            && older.all(is_apart);
         others
             .last()
             .map(|one| CheckDown { words: format!("{}\n{}", one.event.title, one.event.text), hides_news })

@@ -320,7 +320,7 @@ impl Notifier<'_> {
             token: &entry.token,
             contact,
             reached: &[],
-            check_down: self.check_down(entry, channel),
+            check_down: self.check_down((entry, index), channel),
             now: self.now(),
         }
     }

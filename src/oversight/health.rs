@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::app::context::{Context, RepositoryChoice};
 use crate::app::exit::Failure;
 use crate::app::secrets::OtherKeys;
-use crate::app::{choosing, opening, wear};
+use crate::app::{choosing, disks, opening, wear};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
@@ -74,7 +74,14 @@ pub fn knowledge(context: &Context, expects: bool) -> Result<Knowledge, Failure>
         }
     }
     let loss = |job: &JobFacts| Some((job.name.clone(), Trail::load(&state, &job.name).open?));
+    let is_away = |url: &str| expects && directory_of(url).is_some_and(|dir| disks::is_away(context, &dir));
     Ok(Knowledge {
+        unmounted: settings
+            .repository
+            .iter()
+            .filter(|(_, one)| is_away(&one.url))
+            .map(|(name, _)| name.clone())
+            .collect(),
         losses: jobs.iter().filter_map(loss).collect(),
         is_backing_up: jobs.iter().any(|job| records.is_running("backup", &job.name)),
         awake: if expects { Awake::note } else { Awake::read }(&state, context.clock.now()),

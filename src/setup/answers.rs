@@ -36,7 +36,7 @@ use crate::text::escape;
 const MACHINE: &str = "machine";
 const USUAL_SCHEDULE: &str = "daily 02:17";
 /// A week away, with both weekends.
-const LAPTOP_RPO_HOURS: u64 = 10 * 24;
+const LAPTOP_RPO_HOURS: u64 = 12 * 24;
 pub const NEVER: &str = "never";
 
 pub struct Answers {

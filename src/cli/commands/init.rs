@@ -273,7 +273,9 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         // Prefer the repository's name: the URL of one replica would bypass the others.
         let next = choice.name.as_ref().unwrap_or(&choice.url);
         let next = match own {
-            Some(_) => "Next: lifeboat backup --all, and lifeboat kit create --output new-kit.tar\n".to_owned(),
+            Some(_) => {
+                "Next: lifeboat backup --all, and lifeboat kit create --output new-kit.tar\n".to_owned()
+            }
             None => format!("Next: lifeboat backup PATH --repo {}\n", escape::shell(next)),
         };
         context.output.text(&format!(

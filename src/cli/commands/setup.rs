@@ -99,7 +99,7 @@ pub struct Args {
     #[arg(long, value_name = "DURATION", value_parser = window)]
     pub point_in_time: Option<String>,
 
-    /// This machine is often off or away, so allow 10 days without a backup (default: if it has a battery)
+    /// This machine is often off or away, so allow 12 days without a backup (default: if it has a battery)
     #[arg(long)]
     pub laptop: bool,
 
