@@ -134,7 +134,7 @@ impl Trail {
             Some(open) => (format!("a loss goes on; {before}; in {}, {what}", own.short()), open.marked),
             None => (format!("{what}; {before}"), own),
         };
-        let earlier = self.before_all().filter(|earlier| *earlier != sound);
+        let earlier = self.before_all().filter(|earlier| earlier.time < sound.time);
         // Somebody may acknowledge an attack that has not ended.
         let noise = self.noise.first().map(|one| one.sound).filter(|first| first.time < sound.time);
         text.extend(
