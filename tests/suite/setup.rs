@@ -411,3 +411,18 @@ fn the_key_of_setup_follows_its_repository_to_a_new_disk_and_to_a_new_address() 
     ok("kit test");
     ok("backup files");
 }
+
+#[test]
+#[ignore = "system"]
+fn init_does_not_send_the_jobs_below_the_mount_point_of_a_disk_that_is_away() {
+    if !can_confine() {
+        return;
+    }
+    let script = "mkdir disk mnt; mount -t tmpfs none disk; mount --bind disk mnt
+        $0 setup data --repo mnt/repo --tell nobody --schedule never --no-kit --yes
+        umount mnt; if setsid -w $0 init; then exit 1; fi
+        mount --bind disk mnt; $0 backup files
+        umount mnt; mount -t tmpfs none mnt; $0 init; $0 backup files";
+    let run = without_scheduler(&machine(), script);
+    assert_eq!(run.status, Some(0), "{run:?}");
+}

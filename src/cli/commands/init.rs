@@ -7,6 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::app::context::{Context, RepositoryChoice};
+use crate::app::disks;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::app::new_keys::{read_recipients, slot_label};
 use crate::app::opening::{self, prompts, store};
@@ -24,6 +25,7 @@ use crate::repo::open::stores::Expect;
 use crate::setup::key::recipient;
 use crate::store::Store;
 use crate::store::client::Client;
+use crate::store::directory_of;
 use crate::store::error::StoreError;
 use crate::store::key::{Key, is_litter_file};
 use crate::store::kind::ObjectKind;
@@ -209,7 +211,9 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     context.question_settings();
     let mut recipients = read_recipients(&args.recipient)?;
     choice.urls().try_for_each(|url| check_empty(url, &choice, context))?;
-    let own = context.key_of_setup(&choice.url).filter(|_| recipients.is_empty());
+    // Under an empty mount point, the jobs would succeed on the wrong disk.
+    let is_away = directory_of(&choice.url).is_some_and(|dir| disks::is_away(context, &dir));
+    let own = context.key_of_setup(&choice.url).filter(|_| recipients.is_empty() && !is_away);
     if let Some(file) = own {
         recipients = read_recipients(&[recipient(file)?])?;
     }
