@@ -160,7 +160,7 @@ fn a_laptop_in_a_fleet_may_be_away_for_a_week_and_not_for_two() {
     let Some(fleet) = Fleet::new("[objectives]\nrpo = '26h'").filter(|_| can_confine()) else { return };
     fleet.machine("web");
     fleet.ends(ADMIN, "+0d", "host add web", 0);
-    let script = "printf cron > /proc/$$/comm; $0 setup --join admin/web.join web/data --laptop; true";
+    let script = "printf cron > /proc/$$/comm; $0 setup --join admin/web.join web/data --laptop; exit $?";
     let run = without_scheduler(&fleet.world.sandbox, script);
     assert_eq!(run.status, Some(0), "{run:?}");
     fleet.ends(ADMIN, "+9d", "watch --once", 0);
