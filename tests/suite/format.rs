@@ -196,3 +196,39 @@ fn the_script_needs_no_side_files_and_falls_back_on_spares() {
         assert_same(&source, &world.path("out").join(source.strip_prefix("/").unwrap()));
     }
 }
+
+#[test]
+#[ignore = "system"]
+fn bad_sectors_cost_the_script_only_what_lies_behind_them_in_a_pack() {
+    if !has_tools() {
+        return;
+    }
+    let (world, contents) = (World::new(), |number| crate::world::noise(40_000, number));
+    std::fs::create_dir(world.path("source")).unwrap();
+    (1..=100)
+        .for_each(|number| std::fs::write(world.path(format!("source/{number}")), contents(number)).unwrap());
+    world.json(&["backup", "source", "--json"]);
+    let pack = world.objects("packs").into_iter().max_by_key(|pack| pack.metadata().unwrap().len());
+    let slot =
+        world.objects("keys").into_iter().find(|slot| slot.extension().is_some_and(|end| end == "age"));
+    for path in [pack.unwrap(), slot.unwrap()] {
+        let mut bytes = std::fs::read(&path).unwrap();
+        let at = bytes.len() * 8 / 10;
+        bytes[at] ^= 1;
+        std::fs::write(path, bytes).unwrap();
+    }
+    let mut script = Command::new("python3");
+    script
+        .arg("-B")
+        .arg(fixtures().join("restore.py"))
+        .args(["repo", "identity", "latest", "out"])
+        .current_dir(world.path(""));
+    let run = crate::program::finish(script);
+    let restored = world.path("out").join(world.path("source").strip_prefix("/").unwrap());
+    let lost = Vec::from_iter(
+        (1..=100)
+            .filter(|number| std::fs::read(restored.join(number.to_string())).unwrap() != contents(*number)),
+    );
+    assert!(run.status == Some(1) && (1..=30).contains(&lost.len()), "{lost:?} {run:?}");
+    assert!(lost.iter().all(|number| run.stderr.contains(&format!("source/{number}: "))), "{run:?}");
+}
