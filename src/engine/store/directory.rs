@@ -31,6 +31,7 @@ use crate::store::draft::Spool;
 use crate::store::error::StoreError;
 use crate::store::key::{Key, RESERVED_SEGMENT, check_prefix, is_litter_folder};
 use crate::store::kind::ObjectKind;
+use crate::store::reserve::Urgency;
 use crate::store::{BlockingStore, ObjectMeta, reserve};
 use crate::sys::clock::SystemClock;
 use crate::sys::dir::scan;
@@ -69,6 +70,8 @@ struct Inner {
     durable: Mutex<HashSet<String>>,
     /// Set once a create has found that the file system cannot refuse to overwrite.
     is_lax: AtomicBool,
+    /// Set once this process has begun to add data.
+    has_session: AtomicBool,
 }
 
 impl DirectoryStore {
@@ -90,8 +93,8 @@ impl DirectoryStore {
         let _ = sweep(&root, &[TMP]).and_then(|()| sweep(&root, &[TMP, apart::APART]));
         let sharing = root.root().handle().stat().map(|stat| Sharing::of(&stat)).unwrap_or_default();
         share_again(root.root(), &sharing);
-        let (durable, is_lax) = Default::default();
-        Ok(Self(Arc::new(Inner { location, root, sharing, durable, is_lax })))
+        let (durable, is_lax, has_session) = Default::default();
+        Ok(Self(Arc::new(Inner { location, root, sharing, durable, is_lax, has_session })))
     }
 
     /// Opens the store in a directory, which is created with its parents if it is missing.
@@ -199,21 +202,24 @@ impl Inner {
             matches!(error.io_kind(), io::ErrorKind::NotFound | io::ErrorKind::StaleNetworkFileHandle)
         };
         if reserve::is_threatened_by(key) {
-            reserve::provide(&self.root, &self.location, &self.sharing, true);
+            self.has_session.store(true, Ordering::Relaxed);
+            reserve::provide(&self.root, &self.location, &self.sharing, Urgency::ForOnePrune);
         }
+        // A collection cannot end without its new index, and the next cannot begin.
+        let is_merged = key.kind() == ObjectKind::Segment && !self.has_session.load(Ordering::Relaxed);
         match self.try_write(key, body, replace) {
             Err(error) if was_swept(&error) => self.try_write(key, body, replace),
-            Err(error) if is_full(&error) && (replace || reserve::is_for(key)) => {
+            Err(error) if is_full(&error) && (replace || is_merged || reserve::is_for(key)) => {
                 // Retry even if there is nothing to release: another thread may have just freed the reserve.
                 reserve::release(&self.root);
                 let written = self.try_write(key, body, replace);
                 if replace || reserve::must_return_after(key) {
-                    reserve::provide(&self.root, &self.location, &self.sharing, true);
+                    reserve::provide(&self.root, &self.location, &self.sharing, Urgency::All);
                 }
                 written
             }
             Ok(()) if reserve::is_for(key) => {
-                reserve::provide(&self.root, &self.location, &self.sharing, false);
+                reserve::provide(&self.root, &self.location, &self.sharing, Urgency::Nothing);
                 Ok(())
             }
             written => written,

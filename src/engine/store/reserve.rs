@@ -3,6 +3,9 @@
 //! Deleting garbage first requires writing a few kilobytes of records, so a full disk could never be freed. A
 //! reserve file in `tmp/` is therefore deleted to make room for those records, and recreated once there is
 //! space, or before a backup can take its place.
+//!
+//! Each record also takes an inode and a whole cluster, which is 128 KiB on a large exFAT disk. So does an empty
+//! folder, and the reserve has some of those too.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -12,14 +15,28 @@ use ring::rand::{SecureRandom as _, SystemRandom};
 use crate::store::key::{Key, RESERVED_SEGMENT};
 use crate::store::kind::ObjectKind;
 use crate::sys::space;
-use crate::sys::target::Target;
 use crate::sys::target::shared::Sharing;
+use crate::sys::target::{Target, TargetDir};
 
 pub const NAME: &str = "reserve";
 /// Enough for the lists of 30,000 packs.
 pub const BYTES: usize = 1 << 20;
 /// Free space needed to create the reserve, as a multiple of its size, so it does not refill the disk.
 const ROOM: u64 = 4;
+/// The folder in `tmp/` that holds the empty ones.
+const PLACES: &[u8] = b"places";
+/// `forget` and `prune` write about twenty files before they delete any.
+const PLACES_MIN: u64 = 32;
+/// The others are for the backup that follows a `prune` which has freed only a few large files.
+const PLACES_MAX: u64 = 64;
+
+/// How much of the reserve is made even if that fills the disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Urgency {
+    Nothing,
+    ForOnePrune,
+    All,
+}
 
 /// Whether `key` may use the reserve: true for records that must be written before anything is deleted.
 pub fn is_for(key: &Key) -> bool {
@@ -29,6 +46,12 @@ pub fn is_for(key: &Key) -> bool {
 /// Deletes the reserve, if there is one.
 pub fn release(root: &Target) {
     let _ = root.dir(&[RESERVED_SEGMENT.as_bytes()]).and_then(|tmp| tmp.unlink(NAME.as_bytes()));
+    if let Ok(places) = root.dir(&[RESERVED_SEGMENT.as_bytes(), PLACES]) {
+        // From the last, so that those which are left have no gap.
+        for number in (1..=PLACES_MAX).rev() {
+            let _ = rustix::fs::unlinkat(&places, number.to_string(), rustix::fs::AtFlags::REMOVEDIR);
+        }
+    }
 }
 
 /// Whether the reserve is taken back at once after `key` has used it: the `prune` that follows a `forget` may
@@ -42,20 +65,38 @@ pub fn is_threatened_by(key: &Key) -> bool {
     key.kind() == ObjectKind::Session
 }
 
-/// Creates the reserve if it is missing or short, and there is ample room. If `is_urgent`, takes whatever
-/// room there is. The store works without it, so failures are ignored.
-pub fn provide(root: &Target, location: &str, sharing: &Sharing, is_urgent: bool) {
+/// Creates what is missing of the reserve, if there is ample room or `urgency` says so. The store works without it, so
+/// failures are ignored.
+pub fn provide(root: &Target, location: &str, sharing: &Sharing, urgency: Urgency) {
     let Ok(tmp) = root.dir(&[RESERVED_SEGMENT.as_bytes()]) else { return };
-    let has_room = || space::free(Path::new(location)).is_ok_and(|free| free.bytes >= ROOM * BYTES as u64);
-    let is_complete = tmp.handle().stat_child(NAME.as_bytes()).is_ok_and(|stat| stat.size >= BYTES as u64);
-    if is_complete || !(is_urgent || has_room()) {
-        return;
+    let is_ample = space::free(Path::new(location)).is_ok_and(|free| {
+        free.bytes >= ROOM * BYTES as u64 + 2 * PLACES_MAX * free.block_bytes
+            && free.inodes.is_none_or(|inodes| inodes >= 2 * PLACES_MAX)
+    });
+    let has_place =
+        |number: u64| root.dir(&[RESERVED_SEGMENT.as_bytes(), PLACES, number.to_string().as_bytes()]).is_ok();
+    let count = match urgency {
+        Urgency::Nothing if !is_ample => return,
+        Urgency::ForOnePrune if !is_ample => PLACES_MIN,
+        _ => PLACES_MAX,
+    };
+    if !tmp.handle().stat_child(NAME.as_bytes()).is_ok_and(|stat| stat.size >= BYTES as u64) {
+        provide_bytes(&tmp, sharing);
     }
+    if !has_place(count)
+        && let Ok(places) = sharing.ensure_dir(&tmp, PLACES)
+    {
+        let _ = (1..=count)
+            .try_for_each(|number| sharing.ensure_dir(&places, number.to_string().as_bytes()).map(drop));
+    }
+}
+
+fn provide_bytes(tmp: &TargetDir, sharing: &Sharing) {
     // Use random bytes, because some file systems allocate no space for zeros.
     let mut bytes = vec![0; BYTES];
-    release(root);
+    let _ = tmp.unlink(NAME.as_bytes());
     let Ok(mut file) = tmp.create_file(NAME.as_bytes()) else { return };
-    sharing.adopt(&file, &tmp);
+    sharing.adopt(&file, tmp);
     // A part of the reserve is better than none.
     let _ = SystemRandom::new().fill(&mut bytes).map(|()| file.write_all(&bytes));
     let _ = file.sync_data();

@@ -10,6 +10,8 @@ pub struct FreeSpace {
     /// The device number of the file system.
     pub device: u64,
     pub bytes: u64,
+    /// What the smallest file takes.
+    pub block_bytes: u64,
     /// Free inodes; none if the file system creates them as needed.
     pub inodes: Option<u64>,
 }
@@ -22,6 +24,7 @@ pub fn free(path: &Path) -> SysResult<FreeSpace> {
     Ok(FreeSpace {
         device,
         bytes: found.f_bavail.saturating_mul(found.f_frsize),
+        block_bytes: found.f_frsize,
         inodes: (found.f_files > 0).then_some(found.f_favail),
     })
 }
