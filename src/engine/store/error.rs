@@ -41,8 +41,9 @@ pub enum StoreError {
     #[error("{location} is read-only, so {key} cannot be written or deleted; make it writable and run again")]
     ReadOnly { location: String, key: String },
     #[error(
-        "no space left on {location} (while writing {key}); nothing acknowledged is lost; \
-         free space, for example with `lifeboat forget` and `lifeboat prune`, and run again"
+        "no space left on {location} (while writing {key}); nothing acknowledged is lost; {}\
+         free space, for example with `lifeboat forget` and `lifeboat prune`, and run again",
+        if location.starts_with("s3://") { "raise the bucket's quota for a moment, because even deleting writes a few records; then " } else { "" }
     )]
     Full { location: String, key: String },
     /// `lifeboat serve` takes no more from this host.
@@ -270,6 +271,10 @@ impl StoreError {
                 | io::ErrorKind::ConnectionAborted
                 | io::ErrorKind::ConnectionRefused
                 | io::ErrorKind::NotConnected
+                | io::ErrorKind::NetworkUnreachable
+                | io::ErrorKind::NetworkDown
+                | io::ErrorKind::HostUnreachable
+                | io::ErrorKind::AddrNotAvailable
                 | io::ErrorKind::BrokenPipe
         ) || matches!(
             by_number,

@@ -6,7 +6,7 @@
 //! store asks.
 //!
 //! If a store has never answered, its address may be misspelt, so retries stop after half a minute, or after
-//! two seconds if it refuses connections. Credentials that it has never accepted get a few attempts too.
+//! two seconds if it refuses connections or has no route. Credentials that it has never accepted get a few attempts too.
 
 use std::io;
 use std::sync::atomic::Ordering;
@@ -65,7 +65,10 @@ impl<'a> Attempts<'a> {
             }
             _ => {}
         });
-        if !error.is_transient() {
+        // Without its network, or its VPN, a machine may not find a name that it has found before.
+        let is_nameless = matches!(error, StoreError::Io { source, .. }
+            if source.kind() == io::ErrorKind::NotFound && source.raw_os_error().is_none());
+        if !(error.is_transient() || is_nameless && self.store.has_answered.load(Ordering::Relaxed)) {
             return false;
         }
         let wait = wait(tuning.first_wait, error, self.made, random.next());
@@ -99,7 +102,7 @@ impl<'a> Attempts<'a> {
         let is = |it: io::ErrorKind| matches!(error, StoreError::Io { source, .. } if source.kind() == it);
         // Something is there if a connection came about, so the time until it broke does not count.
         let passed = if is(io::ErrorKind::ConnectionAborted) { self.waited } else { passed };
-        let is_refused = is(io::ErrorKind::ConnectionRefused);
+        let is_refused = is(io::ErrorKind::ConnectionRefused) || is(io::ErrorKind::NetworkUnreachable);
         let limit = if is_refused { REFUSED_MAX } else { tuning.first_answer_limit };
         passed >= limit.min(tuning.first_answer_limit).min(tuning.retry_deadline)
     }

@@ -152,9 +152,15 @@ impl Process {
         match status {
             Some(OWN_FAILURE) if says(LOGIN_FAILURES) => {
                 let by_hand = command::by_hand(address, tuning);
+                let is_box = address.host.ends_with(".your-storagebox.de") && address.port != Some(23);
+                let port = if is_box {
+                    "; a Storage Box takes OpenSSH's keys on port 23: sftp://USER@HOST:23/~/PATH"
+                } else {
+                    ""
+                };
                 let why = format!(
                     "cannot log in; {said}; `{by_hand}` must get through without a question, with a known host \
-                     key and a key that needs no passphrase"
+                     key and a key that needs no passphrase{port}"
                 );
                 Fault::Login { why }
             }
