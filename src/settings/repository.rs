@@ -58,6 +58,12 @@ keys! {
         /// How much parity new data gets, to mend bad sectors: up to "25%", and "on" is "3%" (default: on in a
         /// directory and over SSH, off in a bucket). See lifeboat-parity(7).
         parity: Option<String> = PARITY,
+        /// Let `prune` rewrite old versions so that they take less space (default: true). Switch it off where reading costs
+        /// more than space.
+        regroup: Option<bool>,
+        /// Where disks take turns: how long one may stay connected before that is a problem, or "0s" for ever (default:
+        /// 40d, once a disk has come back). See lifeboat-rotating-disks(7).
+        swap_within: Option<Duration>,
         /// Upload limit, in bytes per second.
         limit_upload: Option<u64>,
         /// Download limit, in bytes per second.
@@ -146,6 +152,9 @@ keys! {
         /// The storage class for packs of file contents, such as "STANDARD_IA", "GLACIER" or "DEEP_ARCHIVE";
         /// objects that every command needs stay in the default class.
         storage_class: Option<String>,
+        /// How long the provider bills an object at least; `prune` rewrites no younger pack (default: by the storage class,
+        /// and 90d at Wasabi).
+        billed_for: Option<String> = Kind::Duration,
         /// The checksum of uploads: "crc32" or "on" (the default), "crc32c", "crc64nvme", or "off" for
         /// servers that refuse checksums.
         checksum: Option<String>,
@@ -193,6 +202,7 @@ impl S3Settings {
         let ca_bundle = self.ca_bundle.as_ref().map(|path| path.to_string_lossy().into_owned());
         let request_payer = self.request_payer.map(|is_wanted| is_wanted.to_string());
         let options = [
+            ("billed-for", &self.billed_for),
             ("ca-bundle", &ca_bundle),
             ("checksum", &self.checksum),
             ("endpoint", &self.endpoint),

@@ -103,6 +103,11 @@ impl Context {
         self.environment.home().address(url, Path::new(""))
     }
 
+    /// The table of `choice` in the configuration, if it has one.
+    pub fn settings_of(&self, choice: &RepositoryChoice) -> Option<&RepositorySettings> {
+        self.settings().ok()?.repository.get(choice.name.as_ref()?)
+    }
+
     fn configured_at(&self, url: &str) -> Option<(&String, &RepositorySettings)> {
         self.settings()
             .ok()?
@@ -198,6 +203,9 @@ impl Context {
             tuning.retry_deadline = deadline;
         }
         tuning.ca_bundle = self.environment.path("AWS_CA_BUNDLE");
+        tuning.certificates =
+            self.environment.path("HOME").map(|home| home.join(".aws/lifeboat-certificates"));
+        tuning.habits = self.cache_dir().ok().map(|cache| cache.join("habits"));
         tuning.uses_proxy = true;
         tuning.ssh.logins = self.environment.path("HOME").map(|home| home.join(".ssh/lifeboat"));
         tuning.ssh.may_prompt = self.output.console.is_attended() && !self.output.json;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::app::context::Context;
+use crate::app::epochs::lock_epochs;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::app::{opening, replicas, versions};
 use crate::base::error_kind::ErrorKind;
@@ -133,7 +134,10 @@ fn collected(
     job: Option<&JobSettings>,
     open: impl FnOnce() -> Result<Repository, Failure>,
 ) -> CommandResult {
-    let activity = Activity::of_repository("prune", &context.repository(job)?);
+    let choice = context.repository(job)?;
+    let no_regroup =
+        args.no_regroup || context.settings_of(&choice).is_some_and(|it| it.regroup == Some(false));
+    let (activity, args) = (Activity::of_repository("prune", &choice), &Args { no_regroup, ..args.clone() });
     let work =
         |activity: &mut Activity| collect_in(context, &open()?.remembering(), args, &mut activity.figures);
     if args.dry_run { work(&mut activity.clone()) } else { notifying::reported(context, activity, work) }
@@ -145,7 +149,7 @@ fn collect_in(
     args: &Args,
     figures: &mut Figures,
 ) -> CommandResult {
-    let _lock = if args.dry_run { None } else { opening::lock_epochs(repository)? };
+    let _lock = if args.dry_run { None } else { lock_epochs(repository)? };
     let progress = context.output.progress();
     let interrupt = context.interrupt()?;
     let machine = process::host_name();
@@ -209,6 +213,10 @@ fn collect_in(
             .warning("the store was too full for repacking; run this again, perhaps with --max-repack");
         return Ok(Outcome::Told(ErrorKind::Partial));
     }
+    // Somebody may rely on a secret being gone.
+    if report.packs_prepaid > 0 && args.max_unused == Some(0.0) && !args.dry_run {
+        return Ok(Outcome::Told(ErrorKind::Partial));
+    }
     Ok(if args.dry_run { Outcome::Done } else { replicas::ended(context, client) })
 }
 
@@ -232,6 +240,10 @@ fn told(report: &CollectReport, args: &Args) -> String {
             format::size(report.log_bytes_freed)
         ));
     }
+    if report.packs_prepaid > 0 {
+        let packs = format::counted(report.packs_prepaid, "pack", "packs");
+        text.push_str(&format!("unneeded data stays in {packs} that would still be billed; `billed-for=0s` in the address rewrites them\n"));
+    }
     if report.keeps_versions {
         text.push_str("the bucket keeps this data as old versions: see `lifeboat lock sweep`\n");
     }
@@ -245,7 +257,10 @@ fn told(report: &CollectReport, args: &Args) -> String {
         let percent = args.max_unused.unwrap_or(MAX_UNUSED_PERCENT);
         if report.bytes_unused as f64 > report.bytes_kept as f64 * percent / 100.0 {
             if args.repack().is_none() {
-                text.push_str("with a restorer's key, `lifeboat prune --max-unused 5%` frees most of that\n");
+                let when = if report.packs_prepaid > 0 { ", once it is no longer billed" } else { "" };
+                text.push_str(&format!(
+                    "with a restorer's key, `lifeboat prune --max-unused 5%` frees most of that{when}\n"
+                ));
             } else if args.max_repack.is_some() {
                 text.push_str("a larger --max-repack frees more\n");
             }

@@ -12,6 +12,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::task::JoinSet;
 
+use crate::base::time::Timestamp;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::{Store, StoreFuture};
@@ -122,10 +123,22 @@ pub trait Archive: Send + Sync + fmt::Debug {
     /// Whether an object may need warming up: `false` if a listing showed it readable. Sends no request.
     fn may_be_cold(&self, key: &Key) -> bool;
 
+    /// What a pack costs beyond its space, by its last listing. Sends no request.
+    fn bill(&self, _key: &Key) -> Option<Bill> {
+        None
+    }
+
     fn warmth<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, Warmth>;
 
     /// Requests a readable copy. Also `Ok` if one was requested earlier or exists.
     fn warm_up<'a>(&'a self, key: &'a Key, how: WarmUp) -> StoreFuture<'a, ()>;
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Bill {
+    /// The object is billed until then, even if it is deleted.
+    pub until: Timestamp,
+    pub charges_reads: bool,
 }
 
 /// Whether each of `keys` can be read now. Sends no request for objects known to be readable. A missing

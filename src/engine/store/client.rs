@@ -22,6 +22,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::base::monitor::Interrupt;
 use crate::base::time::Timestamp;
+use crate::store::archive::Bill;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::prefetch::{Answer, Prefetch, Read};
@@ -331,6 +332,11 @@ impl Client {
             part.archive().is_some_and(|archive| archive.may_be_cold(key))
                 || part.vault().is_some_and(|vault| vault.policy().is_some())
         })
+    }
+
+    /// Whether any underlying store has a bill for the pack `key` that `matters`. Sends no request.
+    pub fn has_bill(&self, key: &Key, matters: impl Fn(Bill) -> bool) -> bool {
+        self.parts().iter().filter_map(|part| part.archive()?.bill(key)).any(matters)
     }
 
     /// An underlying directory that `bytes` more would fill, if there is one.

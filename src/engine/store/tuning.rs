@@ -33,6 +33,10 @@ pub struct Tuning {
     pub notice: Option<Notice>,
     /// Certificates to trust if the URL names none (AWS_CA_BUNDLE).
     pub ca_bundle: Option<PathBuf>,
+    /// The directory in which `kit open` has left the certificates for each bucket.
+    pub certificates: Option<PathBuf>,
+    /// The directory for what buckets have shown of their habits.
+    pub habits: Option<PathBuf>,
     /// Whether to use the proxy set in the environment.
     pub uses_proxy: bool,
     pub ssh: SshTuning,
@@ -56,6 +60,8 @@ impl Default for Tuning {
             first_wait: Duration::from_millis(100),
             notice: None,
             ca_bundle: None,
+            certificates: None,
+            habits: None,
             uses_proxy: false,
             ssh: SshTuning::default(),
             counters: Arc::default(),
@@ -83,6 +89,13 @@ impl Tuning {
     /// Merges the environment's settings into the options parsed from a URL.
     pub fn complete(&self, mut options: S3Options) -> S3Options {
         options.ca_bundle = options.ca_bundle.or_else(|| self.ca_bundle.clone());
+        let from_kit = self.certificates.as_ref().map(|dir| dir.join(options.file_name()));
+        if let Some(file) = from_kit
+            .filter(|file| file.exists() && !options.ca_bundle.as_ref().is_some_and(|own| own.exists()))
+        {
+            options.ca_bundle = Some(file);
+        }
+        options.habit = self.habits.as_ref().map(|dir| dir.join(options.file_name()));
         options.uses_proxy = self.uses_proxy;
         options
     }

@@ -23,12 +23,27 @@ struct Probed {
     findings: Vec<Finding>,
     /// The optional features of an S3 server.
     features: Option<Features>,
+    /// True if the address asks for locks.
+    needs_locks: bool,
 }
 
 impl Probed {
     /// Whether a repository is safe in this store.
     fn is_sound(&self) -> bool {
+        let is_broken =
+            |features: &Features| features.object_lock == Extra::Yes && features.undeletes == Extra::No;
         self.findings.iter().all(|finding| finding.fault.is_none() || !finding.property.is_needed())
+            && !self.features.as_ref().is_some_and(is_broken)
+            && if self.needs_locks {
+                self.locks() == Some(Extra::Yes)
+            } else {
+                self.locks() != Some(Extra::No)
+            }
+    }
+
+    /// Whether locks hold and can be renewed; `None` if the store has none.
+    fn locks(&self) -> Option<Extra> {
+        Some(self.features.as_ref()?.retention.as_ref()?.honoured)
     }
 
     /// Whether the store lets exactly one of several racing creates win.
@@ -57,8 +72,9 @@ fn look(url: &str, context: &Context) -> Result<Probed, Failure> {
     let tuning = context.tuning(None);
     let client = store::open(url, false, &tuning).and_then(Client::new).map_err(failed)?;
     let findings = probe::probe(&client).map_err(failed)?;
-    let mut probed = Probed { location: client.location(), findings, features: None };
+    let mut probed = Probed { location: client.location(), findings, features: None, needs_locks: false };
     if let Some(Ok(options)) = place::bucket(url) {
+        probed.needs_locks = options.lock.is_some();
         let spare = probe::spare_key(&client).map_err(failed)?;
         let features = client.finish(S3Store::new(tuning.complete(options), false).features(&spare));
         let deleted = probe::remove(&client, &spare);
@@ -94,6 +110,8 @@ fn document(probed: &Probed) -> impl Serialize {
         properties: properties.collect::<Vec<_>>(),
         checksums: known(|features| features.checksums),
         versioning: known(|features| features.versioning),
+        batch_deletes: known(|features| features.batch_deletes),
+        undeletes: known(|features| features.undeletes),
         object_lock: known(|features| features.object_lock),
         default_retention: default.map(|(mode, days)| object! { mode: mode.as_str(), days }),
         retention: trial.map(|trial| object! {
@@ -119,7 +137,9 @@ fn show(probed: &Probed, context: &Context) -> CommandResult {
     if let Some(features) = &probed.features {
         for (name, extra, what) in [
             ("checksums", features.checksums, "uploads are checked against their checksums"),
+            ("batch-deletes", features.batch_deletes, "many objects can be deleted with one request"),
             ("versioning", features.versioning, "deleted and replaced objects are kept as versions"),
+            ("undeletes", features.undeletes, "versions can be listed, read, brought back and destroyed"),
             ("object-lock", features.object_lock, "objects can be locked against deletion"),
         ] {
             let result = match extra {
@@ -139,7 +159,9 @@ fn show(probed: &Probed, context: &Context) -> CommandResult {
             "lifeboat: a locked version of {key} (19 bytes) stays until its lock ends, in a minute"
         ));
     }
-    let verdict = if !probed.is_sound() {
+    let verdict = if probed.needs_locks && probed.locks() != Some(Extra::Yes) {
+        "locks have NOT been shown to work there"
+    } else if !probed.is_sound() {
         "a repository is NOT safe there"
     } else if probed.is_exclusive() {
         "a repository is safe there"
@@ -162,7 +184,9 @@ fn show_retention(features: &Features, table: &mut Table) {
     }
     let Some(trial) = &features.retention else { return };
     let (result, what) = match (trial.honoured, &trial.fault) {
-        (Extra::Yes, _) => ("yes", "a locked object could be neither deleted nor unlocked".to_owned()),
+        (Extra::Yes, _) => {
+            ("yes", "a lock was renewed, and its object could be neither deleted nor unlocked".to_owned())
+        }
         (Extra::No, fault) => ("BROKEN", fault.clone().unwrap_or_default()),
         (Extra::Unknown, fault) => ("unknown", fault.clone().unwrap_or_default()),
     };

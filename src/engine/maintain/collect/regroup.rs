@@ -80,7 +80,11 @@ pub(super) fn regroup(
     let (repository, indexed) = (context.repository, &survey.indexed);
     let may_move = |name: &PackName| {
         !indexed.index().is_suspect(name)
-            && Key::new(pack_key(name)).is_ok_and(|key| !repository.client().is_archived_or_renewed(&key))
+            && Key::new(pack_key(name)).is_ok_and(|key| {
+                let client = repository.client();
+                !client.is_archived_or_renewed(&key)
+                    && !client.has_bill(&key, |bill| bill.charges_reads || bill.until > context.clock.now())
+            })
     };
     let before: BTreeSet<PackName> = cached(repository, FILE);
     let tried = before.iter().filter(|name| survey.stored.contains_key(name)).copied().collect();

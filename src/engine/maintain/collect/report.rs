@@ -48,6 +48,8 @@ pub struct CollectReport {
     pub damaged: BTreeSet<PackName>,
     /// Wasteful packs whose needed part was rewritten.
     pub packs_repacked: u64,
+    /// Wasteful packs that were left as they are, because the store would go on billing them.
+    pub packs_prepaid: u64,
     /// Packs that were rewritten so that old versions of the same data lie side by side.
     pub packs_regrouped: u64,
     /// Packs that could not be deleted yet.

@@ -28,14 +28,23 @@ impl Run<'_> {
 
     /// The packs to repack.
     pub(super) fn wasteful(
-        &self,
+        &mut self,
         survey: &Survey,
         marked: &Marked,
     ) -> Result<HashSet<PackName>, CollectError> {
-        let Some(limits) = self.options.repack.filter(|_| !self.report.lacked_room) else {
-            return Ok(HashSet::new());
+        let (client, now) = (self.context.repository.client(), self.context.clock.now());
+        let is_prepaid = |name: &PackName| {
+            Key::new(pack_key(name)).is_ok_and(|key| client.has_bill(&key, |bill| bill.until > now))
         };
-        Ok(repack::choose(&survey.stored, &marked.needed, &marked.wasteful()?, &limits))
+        let limits = self.options.repack.filter(|_| !self.report.lacked_room);
+        if limits.is_none() && !marked.needed.keys().any(is_prepaid) {
+            return Ok(HashSet::new());
+        }
+        let mut wasteful = marked.wasteful()?;
+        self.report.packs_prepaid = wasteful.extract_if(is_prepaid).count() as u64;
+        Ok(limits
+            .map(|limits| repack::choose(&survey.stored, &marked.needed, &wasteful, &limits))
+            .unwrap_or_default())
     }
 
     /// Records the damaged packs that reading has met, so that backups store their data again.

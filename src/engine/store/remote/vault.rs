@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use crate::store::StoreFuture;
 use crate::store::action::Action;
-use crate::store::archive::{Archive, WarmUp, Warmth};
+use crate::store::archive::{Archive, Bill, WarmUp, Warmth};
 use crate::store::key::Key;
 use crate::store::remote::{RemoteStore, nothing};
 use crate::store::vault::{Guard, LockPolicy, ObjectVersion, Retention, Vault, VersionId, on};
@@ -76,6 +76,10 @@ impl Vault for RemoteStore {
 impl Archive for RemoteStore {
     fn may_be_cold(&self, key: &Key) -> bool {
         self.inner.archive().is_some_and(|archive| archive.may_be_cold(key))
+    }
+
+    fn bill(&self, key: &Key) -> Option<Bill> {
+        self.inner.archive()?.bill(key)
     }
 
     fn warmth<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, Warmth> {

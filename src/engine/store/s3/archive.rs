@@ -10,10 +10,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use aws_sdk_s3::operation::head_object::HeadObjectOutput;
 use aws_sdk_s3::types::{GlacierJobParameters, RestoreRequest, StorageClass, Tier};
 
+use crate::store::ObjectMeta;
 use crate::store::StoreFuture;
-use crate::store::archive::{Archive, ArchiveClass, WarmUp, WarmUpSpeed, Warmth};
+use crate::store::archive::{Archive, ArchiveClass, Bill, WarmUp, WarmUpSpeed, Warmth};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::s3::S3Store;
 
 /// Objects listed in an immediately readable class. Any other object may be cold or missing.
@@ -66,6 +68,10 @@ impl Archive for S3Store {
         self.classes.may_be_cold(key)
     }
 
+    fn bill(&self, key: &Key) -> Option<Bill> {
+        self.billed.lock().unwrap_or_else(PoisonError::into_inner).get(key).copied()
+    }
+
     fn warmth<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, Warmth> {
         Box::pin(async move { self.head(key).await.map(|head| warmth_of(&head)) })
     }
@@ -81,6 +87,17 @@ impl Archive for S3Store {
 }
 
 impl S3Store {
+    /// Notes how a listed pack of this `class` is billed. Some servers list no class.
+    pub(super) fn note_bill(&self, meta: &ObjectMeta, class: Option<&str>) {
+        let bill = self.options.bill(
+            class.or(self.options.class_of(&meta.key)),
+            meta.modified.unwrap_or_else(|| self.clock.now()),
+        );
+        if let Some(bill) = bill.filter(|_| meta.key.kind() == ObjectKind::Pack) {
+            self.billed.lock().unwrap_or_else(PoisonError::into_inner).insert(meta.key.clone(), bill);
+        }
+    }
+
     async fn request_copy(&self, key: &Key, class: ArchiveClass, how: WarmUp) -> Result<(), StoreError> {
         let tier = match how.speed {
             WarmUpSpeed::Expedited => Tier::Expedited,

@@ -12,6 +12,7 @@ use aws_credential_types::Credentials;
 use aws_credential_types::provider::ProvideCredentials as _;
 use aws_credential_types::provider::error::CredentialsError;
 use aws_sdk_s3::Client;
+use aws_sdk_s3::config::http::HttpRequest;
 use aws_sdk_s3::config::interceptors::BeforeTransmitInterceptorContextMut;
 use aws_sdk_s3::config::retry::RetryConfig;
 use aws_sdk_s3::config::timeout::TimeoutConfig;
@@ -24,6 +25,9 @@ use aws_smithy_http_client::proxy::ProxyConfig;
 use aws_smithy_http_client::tls::rustls_provider::CryptoMode;
 use aws_smithy_http_client::tls::{Provider, TlsContext, TrustStore};
 use aws_smithy_http_client::{Builder, Connector};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use md5::{Digest as _, Md5};
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -110,16 +114,20 @@ impl Intercept for RequesterPays {
     }
 }
 
-/// The bucket's access key and region in credentials-file format; `None` without a long-term key.
+/// The bucket's access key, region and any endpoint that its address lacks, in credentials-file format; `None` without a long-term key.
 pub async fn long_term_key(options: &S3Options, location: &str) -> Result<Option<SecretText>, StoreError> {
     let shared = environment(options, location, None).await?;
     let Some(provider) = shared.credentials_provider() else { return Ok(None) };
     let found = provider.provide_credentials().await.ok();
     let lasting = found.filter(|found| found.session_token().is_none() && found.expiry().is_none());
     let region = shared.region().map(|region| format!("region = {region}\n")).unwrap_or_default();
+    let endpoint = shared.endpoint_url().filter(|_| options.endpoint.is_none());
+    let endpoint = endpoint.map(|url| format!("endpoint_url = {url}\n")).unwrap_or_default();
     Ok(lasting.map(|found| {
         let (id, secret) = (found.access_key_id(), found.secret_access_key());
-        SecretText::new(format!("aws_access_key_id = {id}\naws_secret_access_key = {secret}\n{region}"))
+        SecretText::new(format!(
+            "aws_access_key_id = {id}\naws_secret_access_key = {secret}\n{region}{endpoint}"
+        ))
     }))
 }
 
@@ -212,4 +220,11 @@ fn check_bundle(pem: &[u8]) -> Result<(), String> {
         roots.add(certificate).map_err(|error| format!("a certificate in it cannot be used: {error}"))?;
     }
     if roots.is_empty() { Err("there is no certificate in it".into()) } else { Ok(()) }
+}
+
+/// Adds Content-MD5 to a request with an XML body. The SDK sends a newer checksum, which older servers do not count.
+pub(super) fn add_md5(request: &mut HttpRequest) {
+    if let Some(digest) = request.body().bytes().map(Md5::digest) {
+        request.headers_mut().insert("content-md5", STANDARD.encode(digest));
+    }
 }

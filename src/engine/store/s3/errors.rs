@@ -254,6 +254,7 @@ fn explain_credentials_failure(why: &str) -> String {
     let lower = why.to_ascii_lowercase();
     let todo = match () {
         () if lower.contains("sso") => "start a new session with `aws sso login --profile NAME`",
+        () if lower.contains("login") => "start a new session with `aws login`",
         () if lower.contains("assume") || lower.contains("web identity") => {
             "check the role's name, and that these credentials may assume it"
         }
@@ -322,4 +323,9 @@ fn shortened(text: &str) -> String {
         short.push('…');
     }
     short
+}
+
+/// Whether the server has said that it does not implement the request, or one of its headers.
+pub fn is_unknown_request(error: &StoreError) -> bool {
+    matches!(error, StoreError::Service { code, .. } if matches!(&**code, "NotImplemented" | "HTTP 501"))
 }

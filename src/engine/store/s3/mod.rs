@@ -17,17 +17,20 @@ macro_rules! request {
 
 mod answers;
 mod archive;
+pub mod certificates;
 mod client;
 pub mod errors;
 pub mod features;
 mod lease;
+pub mod maker;
 pub mod options;
 mod pages;
+pub mod powers;
 mod vault;
 mod watch;
 mod write;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::future::Future;
 use std::ops::Range;
@@ -48,7 +51,7 @@ use tokio::sync::OnceCell;
 
 use crate::base::secret::SecretText;
 use crate::base::time::{Clock, Timestamp};
-use crate::store::archive::Archive;
+use crate::store::archive::{Archive, Bill};
 use crate::store::counters::Counters;
 use crate::store::error::StoreError;
 use crate::store::key::{Key, check_prefix};
@@ -83,6 +86,8 @@ pub struct S3Store {
     /// Objects written with a lock that has not been verified yet.
     granted: Mutex<Vec<(Key, Retention)>>,
     classes: Classes,
+    /// The listed packs that are billed for a minimum time.
+    billed: Mutex<HashMap<Key, Bill>>,
     counters: Arc<Counters>,
 }
 
@@ -108,6 +113,7 @@ impl S3Store {
             clock: Arc::new(SystemClock),
             granted: Mutex::default(),
             classes: Classes::default(),
+            billed: Mutex::default(),
             counters: Arc::default(),
         }
     }
@@ -329,6 +335,7 @@ impl S3Store {
                 if !object.storage_class().is_some_and(|class| is_doubtful(class.as_str())) {
                     warm.insert(meta.key.clone());
                 }
+                self.note_bill(&meta, object.storage_class().map(|class| class.as_str()));
                 found.push(meta);
             }
             if !page.is_truncated().unwrap_or(false) {

@@ -10,13 +10,14 @@ use std::time::Duration;
 use crate::base::duration;
 use crate::base::hex::{percent_decode, percent_encode_except};
 use crate::base::limits::META_PACK_DIGIT;
-use crate::store::archive::ArchiveClass;
+use crate::base::time::Timestamp;
+use crate::store::archive::{ArchiveClass, Bill};
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 use crate::store::vault::{LockMode, LockPolicy};
 
 /// Every option with its purpose.
-pub const OPTIONS: [(&str, &str); 14] = [
+pub const OPTIONS: [(&str, &str); 15] = [
     ("endpoint", "the server's URL, if it is not AWS"),
     ("region", "the bucket's region"),
     ("path-style", "true or false: the bucket is in the path, not in the host name"),
@@ -27,6 +28,7 @@ pub const OPTIONS: [(&str, &str); 14] = [
     ("sse-kms-key", "the KMS key for that"),
     ("request-payer", "true or false: the requester pays"),
     ("storage-class", "the storage class of packs of file contents; GLACIER and DEEP_ARCHIVE too"),
+    ("billed-for", "how long an object is billed at least (default: by its class; 90d at Wasabi)"),
     ("checksum", "crc32 (or on), crc32c, crc64nvme, or off for servers that refuse checksums"),
     ("timeout", "how long the server may be silent (default: 30s)"),
     ("lock", "governance or compliance: lock what a restore needs (Object Lock)"),
@@ -65,6 +67,7 @@ pub struct S3Options {
     pub storage_class: Option<String>,
     /// The storage class of all other objects.
     pub other_class: Option<String>,
+    pub billed_for: Option<Duration>,
     pub checksum: Option<Checksum>,
     /// How long the server may be silent: before a connection, a response, or the next piece of a body.
     pub timeout: Duration,
@@ -75,6 +78,8 @@ pub struct S3Options {
     pub lock: Option<LockPolicy>,
     /// Whether to use the proxy set in the environment. Not a URL option.
     pub uses_proxy: bool,
+    /// The file that exists while this server is known to refuse conditional writes. Not a URL option.
+    pub habit: Option<PathBuf>,
 }
 
 /// The checksum that goes with an upload, for the server to verify.
@@ -147,6 +152,9 @@ impl S3Options {
             "sse-kms-key" => return Err("`sse-kms-key` is the id, alias or ARN of a key".into()),
             "request-payer" => self.request_payer = choice(name, &value, ["true", "false"])?,
             "storage-class" => self.storage_class = Some(word(name, value)?),
+            "billed-for" => {
+                self.billed_for = Some(duration::parse(&value).map_err(|why| format!("`{name}`: {why}"))?)
+            }
             "checksum" => self.checksum = checksum(&value)?,
             "timeout" => self.timeout = time(name, &value, TIMEOUT_MAX)?,
             "lock" => {
@@ -209,6 +217,31 @@ impl S3Options {
             let _ = write!(text, "?endpoint={endpoint}");
         }
         text
+    }
+
+    /// A name for files about this store.
+    pub fn file_name(&self) -> String {
+        blake3::hash(self.location().as_bytes()).to_hex()[..32].to_owned()
+    }
+
+    /// Whether the endpoint is in `domain`.
+    pub fn is_at(&self, domain: &str) -> bool {
+        let host = self.endpoint.as_deref().and_then(|url| url.split(':').nth(1)?.strip_suffix(domain));
+        host.is_some_and(|rest| rest.ends_with(['.', '/']))
+    }
+
+    /// What an object of this class costs beyond its space, by the price lists of Amazon, Google and Wasabi.
+    pub fn bill(&self, class: Option<&str>, written: Timestamp) -> Option<Bill> {
+        let (days, charges_reads) = match class {
+            Some("STANDARD_IA" | "ONEZONE_IA" | "NEARLINE") => (30, true),
+            Some("GLACIER_IR" | "GLACIER" | "COLDLINE") => (90, true),
+            Some("DEEP_ARCHIVE") => (180, true),
+            Some("ARCHIVE") => (365, true),
+            _ if self.is_at("wasabisys.com") => (90, false),
+            _ => (0, false),
+        };
+        let time = self.billed_for.unwrap_or(Duration::from_secs(days * 86_400));
+        (!time.is_zero()).then(|| Bill { until: written.plus(time), charges_reads })
     }
 
     /// The storage class for `key`, if not the default. Only data packs may get a cold one.

@@ -16,6 +16,7 @@ use crate::base::time::Timestamp;
 use crate::store::StoreFuture;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::s3::client::add_md5;
 use crate::store::s3::options::decode;
 use crate::store::s3::pages::{ETAG_MAX_BYTES, Pages, VERSION_ID_MAX_BYTES, is_word};
 use crate::store::s3::{S3Store, errors, timestamp};
@@ -29,6 +30,7 @@ const NO_RETENTION: &[&str] = &[
     "ObjectLockConfigurationNotFoundError",
     "ObjectLockConfigurationNotFound",
     "InvalidRequest",
+    "NotImplemented",
 ];
 
 impl S3Store {
@@ -199,11 +201,15 @@ impl S3Store {
         let mode = ObjectLockRetentionMode::from(mode_of(retention.mode).as_str());
         let until = date_of(retention.until);
         let request = request!(self, put_object_retention, key)
-            .retention(ObjectLockRetention::builder().mode(mode).retain_until_date(until).build());
+            .retention(ObjectLockRetention::builder().mode(mode).retain_until_date(until).build())
+            .customize()
+            .mutate_request(add_md5);
         match self.answer(self.asked(key.as_str(), "set the retention of"), request.send()).await {
             Ok(_) => Ok(()),
-            Err(error @ StoreError::Denied { .. }) => Err(self.locked(error, key, None).await),
-            Err(error) => Err(self.explain_refusal(error, Some(retention))),
+            Err(error) => {
+                Err(self
+                    .explain_refusal(self.locked(error, key, None, retention.until).await, Some(retention)))
+            }
         }
     }
 
@@ -219,15 +225,24 @@ impl S3Store {
             .set_bypass_governance_retention(bypasses.then_some(true));
         match self.answer(self.asked(key.as_str(), "delete a version of"), request.send()).await {
             Ok(_) | Err(StoreError::NotFound { .. }) => Ok(()),
-            Err(error @ StoreError::Denied { .. }) => Err(self.locked(error, key, Some(id)).await),
-            Err(error) => Err(error),
+            Err(error) => Err(self.locked(error, key, Some(id), self.clock.now()).await),
         }
     }
 
-    /// Turns `denied` into `Locked` if the object is under retention. Servers report both alike.
-    async fn locked(&self, denied: StoreError, key: &Key, id: Option<&VersionId>) -> StoreError {
+    /// Turns a refusal into `Locked` if the object is retained until `time` or longer. Each server has its own code for
+    /// that, and uses it for other reasons too.
+    async fn locked(
+        &self,
+        denied: StoreError,
+        key: &Key,
+        id: Option<&VersionId>,
+        time: Timestamp,
+    ) -> StoreError {
+        if !matches!(denied, StoreError::Denied { .. } | StoreError::Service { is_transient: false, .. }) {
+            return denied;
+        }
         match self.retention_now(key, id).await {
-            Ok(Some(Retention { mode, until })) if until > self.clock.now() => {
+            Ok(Some(Retention { mode, until })) if until >= time => {
                 let shown = date_of(until).fmt(DateTimeFormat::DateTime);
                 StoreError::Locked {
                     location: self.location.clone(),

@@ -5,6 +5,9 @@
 //! (older Ceph, Garage). On such servers a contested key is looked up first, which protects writers that do
 //! not race. `init` tests whether racing writers are protected too, and records the result in the repository.
 //!
+//! A refusal comes after the whole body was sent, so it is remembered for the next process. That only leaves the
+//! condition off keys that are used once: contested ones are small, and show when the server has learnt it.
+//!
 //! An unacknowledged write may still have succeeded. This module does not guess: the error says that the
 //! outcome is unknown, and a retry recognises its own object by the contents.
 
@@ -26,11 +29,13 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::kind::Locking;
 use crate::store::s3::archive::is_doubtful;
+use crate::store::s3::client::add_md5;
 use crate::store::s3::options::Checksum;
 use crate::store::s3::vault::{date_of, mode_of};
 use crate::store::s3::watch::{upload, while_progressing};
 use crate::store::s3::{S3Store, errors};
 use crate::store::vault::Retention;
+use crate::sys::file::{remove_if_present, write_json};
 
 /// The largest object that a single request may write: 5 GiB.
 const PUT_MAX_BYTES: u64 = 5 << 30;
@@ -50,12 +55,13 @@ impl S3Store {
     pub(super) async fn create_now(&self, key: &Key, body: Bytes) -> Result<(), StoreError> {
         let mut pause = Duration::from_millis(20);
         let mut conflicts = 0;
+        let habit = self.options.habit.as_deref();
+        let was_refused = habit.is_some_and(|file| file.exists());
+        let mut goes_by_habit = was_refused && !key.is_contested();
         loop {
-            let is_new = !self.refuses_conditions.load(Ordering::Relaxed);
+            let is_new = !goes_by_habit && !self.refuses_conditions.load(Ordering::Relaxed);
             match self.write(key, body.clone(), is_new).await {
-                Err(StoreError::Service { code, .. })
-                    if is_new && matches!(&*code, "NotImplemented" | "HTTP 501") =>
-                {
+                Err(error) if is_new && errors::is_unknown_request(&error) => {
                     self.refuses_conditions.store(true, Ordering::Relaxed);
                 }
                 Err(StoreError::Service { code, .. })
@@ -65,6 +71,19 @@ impl S3Store {
                     conflicts += 1;
                     tokio::time::sleep(pause).await;
                     pause *= 2;
+                }
+                // A policy may demand the condition by now.
+                Err(StoreError::Denied { .. }) if goes_by_habit => goes_by_habit = false,
+                Ok(()) if is_new == was_refused => {
+                    // A wrong note only costs requests.
+                    let _ = habit.map(|file| {
+                        if is_new {
+                            remove_if_present(file)
+                        } else {
+                            write_json(file, &"no conditional writes")
+                        }
+                    });
+                    return Ok(());
                 }
                 outcome => return outcome,
             }
@@ -138,7 +157,7 @@ impl S3Store {
         let objects = keys.iter().flat_map(|key| ObjectIdentifier::builder().key(self.path(key)).build());
         let delete = Delete::builder().set_objects(Some(objects.collect())).build().ok();
         let request = self.client().await?.delete_objects().bucket(&self.options.bucket).set_delete(delete);
-        let answer = self.answer(asked, request.send()).await?;
+        let answer = self.answer(asked, request.customize().mutate_request(add_md5).send()).await?;
         let is_complete = answer.errors().is_empty() && answer.deleted().len() == keys.len();
         if is_complete { Ok(()) } else { Err(errors::unsound(asked, "an incomplete deletion")) }
     }

@@ -281,5 +281,5 @@ fn a_server_error_is_no_proof_that_a_lock_holds() {
         let trial = client.finish(store.features(&key("probe/a"))).ok().and_then(|found| found.retention);
         trial.is_some_and(|trial| trial.honoured == Extra::Unknown && trial.fault.unwrap().contains("tested"))
     };
-    assert_eq!((0..14).filter(is_untested).count(), 3, "shortening, deleting and bypassing");
+    assert_eq!((0..14).filter(is_untested).count(), 4, "renewing, shortening, deleting and bypassing");
 }

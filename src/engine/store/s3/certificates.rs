@@ -1,0 +1,46 @@
+//! The certificates by which this machine trusts a bucket's server, and which a new machine would lack.
+
+use std::path::PathBuf;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use rustls::RootCertStore;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+
+use crate::store::s3::options::S3Options;
+use crate::sys::file::read_pem;
+
+/// Where administrators add certificates of their own: Debian, Red Hat, SUSE and Arch.
+const ADDED: [&str; 4] = [
+    "/usr/local/share/ca-certificates",
+    "/etc/pki/ca-trust/source/anchors",
+    "/etc/pki/trust/anchors",
+    "/etc/ca-certificates/trust-source/anchors",
+];
+const FILE_MAX_BYTES: u64 = 4 << 20;
+
+/// `path`, or the entries of that directory.
+fn within(path: PathBuf) -> Vec<PathBuf> {
+    path.read_dir().map_or(vec![path], |entries| entries.flatten().map(|entry| entry.path()).collect())
+}
+
+/// Those of the bucket's bundle, or else those added to the system's, as PEM. A private key in the same file stays out.
+pub fn private(options: &S3Options) -> String {
+    let files = match (&options.ca_bundle, &options.endpoint) {
+        (Some(bundle), _) => vec![bundle.clone()],
+        (None, Some(url)) if url.starts_with("http:") => Vec::new(),
+        (None, _) => ADDED.iter().map(PathBuf::from).flat_map(within).flat_map(within).collect(),
+    };
+    let mut text = String::new();
+    for pem in files.iter().flat_map(|file| read_pem(file, FILE_MAX_BYTES)) {
+        for one in CertificateDer::pem_slice_iter(&pem)
+            .flatten()
+            .filter(|one| RootCertStore::empty().add(one.clone()).is_ok())
+        {
+            let lines: String = one.chunks(48).map(|line| STANDARD.encode(line) + "\n").collect();
+            text += &format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n");
+        }
+    }
+    text
+}

@@ -1,0 +1,86 @@
+//! Tells whose S3 server a bucket is on, because each takes rights in a form of its own.
+
+use aws_sdk_s3::config::http::HttpResponse;
+
+use crate::store::StoreFuture;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
+use crate::store::s3::watch::until_response;
+use crate::store::s3::{S3Store, errors};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Maker {
+    Amazon,
+    Minio,
+    Ceph,
+    Garage,
+    Backblaze,
+    Cloudflare,
+    Google,
+}
+
+const DOMAINS: [(&str, Maker); 4] = [
+    ("amazonaws.com", Maker::Amazon),
+    ("backblazeb2.com", Maker::Backblaze),
+    ("r2.cloudflarestorage.com", Maker::Cloudflare),
+    ("storage.googleapis.com", Maker::Google),
+];
+
+/// The maker, by the answer for a missing object. A proxy replaces the header `Server`, but not the ids of a request.
+fn of_answer(answer: &HttpResponse) -> Option<Maker> {
+    let header = |name: &str| answer.headers().get(name).unwrap_or_default();
+    let (server, request, host) = (header("server"), header("x-amz-request-id"), header("x-amz-id-2"));
+    let is_hex =
+        |text: &str, digits: usize| text.len() == digits && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let body = String::from_utf8_lossy(answer.body().bytes().unwrap_or_default());
+    match () {
+        () if server.starts_with("MinIO") || is_hex(request, 16) && is_hex(host, 64) => Some(Maker::Minio),
+        () if server.starts_with("Ceph") || request.starts_with("tx0") && request.split('-').count() >= 4 => {
+            Some(Maker::Ceph)
+        }
+        () if request.is_empty() && body.contains("</Resource><Region>") => Some(Maker::Garage),
+        () => None,
+    }
+}
+
+impl S3Store {
+    /// `None` for any other server. Sends a request only if the address does not tell.
+    pub fn maker(&self) -> StoreFuture<'_, Option<Maker>> {
+        Box::pin(async move {
+            let named = DOMAINS
+                .iter()
+                .find(|(domain, _)| self.options.endpoint.is_none() || self.options.is_at(domain));
+            if let Some((_, maker)) = named {
+                return Ok(Some(*maker));
+            }
+            let key = Key::new(format!("{}none", ObjectKind::Probe.prefix()))?;
+            let asked = self.asked(key.as_str(), "read");
+            match until_response(request!(self, get_object, &key).send(), self.options.response_timeout())
+                .await
+            {
+                Ok(Ok(_)) => Ok(None),
+                Ok(Err(error)) => {
+                    error.raw_response().map(of_answer).ok_or_else(|| self.failure(asked, &error))
+                }
+                Err(broken) => Err(errors::of_broken(asked, broken, u64::MAX)),
+            }
+        })
+    }
+
+    /// The user who owns the bucket, and the bucket's policy if it has one. Only that user may ask.
+    pub fn owner_and_policy(&self) -> StoreFuture<'_, (String, Option<String>)> {
+        Box::pin(async move {
+            let (client, bucket) = (self.client().await?, &self.options.bucket);
+            let asked = self.asked("the bucket's owner and policy", "look at");
+            let rights = self.answer(asked, client.get_bucket_acl().bucket(bucket).send()).await?;
+            let owner =
+                rights.owner.and_then(|owner| owner.id).ok_or_else(|| errors::unsound(asked, "no owner"))?;
+            match self.answer(asked, client.get_bucket_policy().bucket(bucket).send()).await {
+                Ok(found) => Ok((owner, found.policy)),
+                Err(StoreError::Service { code, .. }) if &*code == "NoSuchBucketPolicy" => Ok((owner, None)),
+                Err(error) => Err(error),
+            }
+        })
+    }
+}

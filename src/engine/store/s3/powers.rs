@@ -1,0 +1,57 @@
+//! What an access key can do to stored data, found by trying it: a server may take a policy and ignore parts of it.
+//!
+//! The victim is the side file of a pack that does not exist. Each role has the same rights to it as to a pack, nothing
+//! reads it, and `prune` deletes it if this key cannot.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
+use crate::store::s3::S3Store;
+use crate::store::s3::features::is_refusal;
+use crate::store::vault::{LockMode, VersionId};
+use crate::store::{StoreFuture, side};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Powers {
+    pub replaces: bool,
+    pub deletes: bool,
+    /// Whether the first contents are gone for good: the bucket keeps no versions, or this key has deleted that one.
+    pub destroys: bool,
+}
+
+/// Whether the server has carried a request out. An error that is no refusal proves nothing.
+fn obeys(result: Result<(), StoreError>) -> Result<bool, StoreError> {
+    result.map(|()| true).or_else(|error| if is_refusal(&error) { Ok(false) } else { Err(error) })
+}
+
+impl S3Store {
+    /// Writes an object, locked for a minute in the mode `lock`, and tries to get rid of it. `pack` is an unused name.
+    pub fn powers<'a>(&'a self, pack: &'a str, lock: Option<LockMode>) -> StoreFuture<'a, Powers> {
+        Box::pin(async move {
+            let key =
+                &Key::new(format!("{}{}{}/{pack}", side::PREFIX, ObjectKind::Pack.prefix(), &pack[..2]))?;
+            let id = match lock {
+                Some(mode) => Some(self.put_locked(key, mode).await?.0),
+                None => self
+                    .put_sample(key, None, None)
+                    .await?
+                    .version_id
+                    .filter(|id| id != "null")
+                    .map(VersionId),
+            };
+            let replaces = obeys(self.write(key, Bytes::from_static(b"replaced"), false).await)?;
+            let deletes = obeys(self.delete_now(key).await)?;
+            let destroys = match &id {
+                Some(id) => {
+                    obeys(self.delete_version_now(key, id, false).await)?
+                        || obeys(self.delete_version_now(key, id, true).await)?
+                }
+                None => replaces || deletes,
+            };
+            Ok(Powers { replaces, deletes, destroys })
+        })
+    }
+}
