@@ -141,6 +141,8 @@ impl Roles {
         let slots = list["slots"].as_array().unwrap();
         let slot = slots.iter().find(|slot| slot["label"].as_str() == Some("web2")).unwrap();
         self.ok("restorer", &["key", "remove", slot["name"].as_str().unwrap()]);
+        self.ok("restorer", &["backup", "source", "--host", "ark"]);
+        self.ok("restorer", &["forget", "latest@ark", "--prune"]);
         self.ok("restorer", &["runbook", "init"]);
         self.ok("restorer", &["runbook", "publish", "full-site-loss"]);
     }

@@ -306,7 +306,16 @@ fn policies_are_printed_for_every_role() {
         let policy: serde_json::Value = serde_json::from_str(&run.stdout).unwrap();
         assert_eq!(policy["Version"], "2012-10-17");
         let by_url = sandbox.run(&[&asked[..], &["s3://backups/prod"]].concat());
-        assert_eq!(run.stdout, by_url.stdout);
+        // The name alone does not say whether objects are locked.
+        assert!(
+            run.stdout.contains("s3:PutObjectRetention") && !by_url.stdout.contains("Retention"),
+            "{run:?}"
+        );
+        let known = sandbox.run(
+            &[&asked[..], &["--bucket", "backups", "--prefix", "prod", "--repo", "s3://backups/prod"]]
+                .concat(),
+        );
+        assert_eq!(known.stdout, by_url.stdout);
     }
     assert_eq!(sandbox.run(&["store", "policy", "--role", "writer", "/a/directory"]).status, Some(2));
 }

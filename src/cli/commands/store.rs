@@ -1,5 +1,6 @@
 //! `lifeboat store`: tests a store, and prints the rights and the lifecycle rules that a bucket needs.
 
+mod iam;
 mod lifecycle;
 mod policy;
 mod probe;
@@ -8,8 +9,16 @@ use crate::app::context::Context;
 use crate::app::exit::CommandResult;
 use crate::base::role::Role;
 use crate::cli::commands::key::ROLES;
+use crate::cli::values::Words;
 use crate::cli::values::one_of;
 use crate::settings::values::parse_host;
+use crate::store::s3::maker::Maker;
+
+const SERVERS: &Words<Maker> = &[
+    ("amazon", Maker::Amazon, "A policy for an IAM user or role"),
+    ("minio", Maker::Minio, "A policy for `mc admin policy`"),
+    ("ceph", Maker::Ceph, "The bucket's policy, with the user added; needs the owner's access key"),
+];
 
 /// Commands for stores.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -18,9 +27,9 @@ pub enum Command {
     ///
     /// Writes a few objects below `probe/` in the store, and removes them again. Tests whether written
     /// objects can be read and listed at once, whether ranges are exact, and whether a second create of the
-    /// same name is refused. For an S3 server, it also tests optional features: upload checksums, versioning,
-    /// Object Lock. If objects can be locked, it locks one for a minute and tries to delete and unlock it; a
-    /// hidden version may remain for that minute. Exit status 1 if a repository would not be safe there.
+    /// same name is refused. For an S3 server, it also tests optional features: upload checksums, deleting in batches,
+    /// bringing back and destroying versions, and Object Lock. If objects can be locked, it locks one for a minute, renews
+    /// the lock, and tries to delete and unlock it; a hidden version may remain for that minute. Exit status 1 if a repository would not be safe there.
     #[command(after_help = examples! {
         "lifeboat store probe 's3://bucket/prefix?endpoint=https://s3.example.com'":
             "Can a repository be kept there? Nothing is left behind.",
@@ -28,11 +37,13 @@ pub enum Command {
     })]
     Probe(ProbeArgs),
 
-    /// Print the IAM policy that a role needs
+    /// Print the policy that a role needs, for the bucket's kind of server
     ///
-    /// It grants as little as possible: a writer cannot replace or delete stored objects, or add any as
-    /// another host; a maintainer can also delete unneeded data; a restorer can read everything and manage
-    /// keys. With ?lock=MODE in the URL, or `lock` in the configuration, it also grants what locking needs,
+    /// A writer can add its own host's backups, and delete nothing. A maintainer can also delete unneeded data. A restorer
+    /// can do all that a machine of `setup` does, but destroy no version. Standard error says how to attach the policy, and
+    /// what the server cannot enforce; see lifeboat-stores(7).
+    ///
+    /// With ?lock=MODE in the URL, or `lock` in the configuration, it also grants what locking needs,
     /// and denies what would undo it. Objects encrypted with a KMS key also need kms:GenerateDataKey and
     /// kms:Decrypt on that key.
     #[command(after_help = examples! {
@@ -41,7 +52,7 @@ pub enum Command {
         "lifeboat store policy --role writer --host web1 's3://backups/prod?lock=compliance&lock-for=30d'":
             "The same where objects are locked: it may lock for at most 30 days, and unlock nothing.",
         "lifeboat store policy --role restorer s3://backups/prod":
-            "The rights for people who restore and manage keys.",
+            "The rights for the machine that `setup` has configured, and for its kit.",
     })]
     Policy(PolicyArgs),
 
@@ -78,6 +89,14 @@ pub struct PolicyArgs {
     /// The prefix of its keys in that bucket
     #[arg(long, value_name = "PREFIX", requires = "bucket")]
     pub prefix: Option<String>,
+
+    /// The kind of server (default: Amazon without an endpoint, or else as the server answers)
+    #[arg(long, value_name = "KIND", value_parser = one_of(SERVERS))]
+    pub server: Option<Maker>,
+
+    /// The server's user who gets the rights (default: the name of the host, or of the role)
+    #[arg(long, value_name = "NAME")]
+    pub user: Option<String>,
 
     /// The partition: aws, aws-cn or aws-us-gov
     #[arg(long, value_name = "NAME", default_value = "aws", value_parser = ["aws", "aws-cn", "aws-us-gov"])]

@@ -1,258 +1,183 @@
-//! `lifeboat store policy`: the rights that each role needs in a bucket, as an IAM policy.
-//!
-//! `repo::keys::rights` has the table. No role may overwrite an object (`s3:if-none-match`).
-//!
-//! With Object Lock, a writer can also set and renew retention, but only in the configured mode and up to the
-//! configured duration (a thief could otherwise fill the bucket and lock it for a hundred years). No role
-//! gets `s3:BypassGovernanceRetention` or may change the bucket's settings. Only the maintainer can delete
-//! versions; the maintainer and the restorer can read them, to view and recover past states.
+//! `lifeboat store policy`: prints a role's rights for the bucket's kind of server, and says what that cannot enforce.
+
+use std::sync::Arc;
 
 use serde_json::{Value, json};
 
 use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::exit::{CommandResult, Failure};
+use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::role::Role;
 use crate::cli::commands::store::PolicyArgs;
-use crate::repo::keys::rights;
-use crate::store::kind::ObjectKind;
+use crate::cli::commands::store::iam::{Bucket, Locks};
+use crate::repo::config::Config;
+use crate::store::client::Client;
 use crate::store::place;
-use crate::store::rights::{Act, Grant};
+use crate::store::s3::S3Store;
+use crate::store::s3::maker::Maker;
 use crate::store::s3::options::S3Options;
-use crate::store::vault::LockPolicy;
+use crate::text::escape::shell;
+
+/// The most characters, without blanks, that Amazon takes in all inline policies of a user.
+const INLINE_MAX: usize = 2048;
+/// For a bucket of which only the name is known: the default of `lock-for`, in either mode.
+const ANY_LOCKS: Locks = (None, 30);
 
 pub fn run(args: &PolicyArgs, context: &Context) -> CommandResult {
+    let (options, is_whole_address) = options(args, context)?;
+    let store = Arc::new(S3Store::new(context.tuning(None).complete(options.clone()), false));
+    let client = Client::new(store.clone())?;
+    let found = args.server.map_or_else(|| client.finish(store.maker()), |named| Ok(Some(named)));
+    let maker = found.as_ref().ok().copied().flatten();
+    refuse_without_policies(maker)?;
+    // A host locks as the repository's config says, whatever its address has.
+    let is_reached =
+        options.endpoint.is_some() && args.server.is_none() && found.is_ok() && maker != Some(Maker::Amazon);
+    let recorded = is_reached.then(|| Config::load(&client).ok()?.lock_policy()).flatten();
+    let lock = recorded.map(|recorded| recorded.or_stronger(options.lock)).or(options.lock);
+    let locks = lock.map(|lock| (Some(lock.mode), lock.duration.as_secs().div_ceil(86_400)));
+    let bucket = Bucket {
+        maker: maker.unwrap_or(Maker::Amazon),
+        arn: format!("arn:{}:s3:::{}", args.partition, options.bucket),
+        prefix: &options.prefix,
+        locks: locks.or((!is_whole_address).then_some(ANY_LOCKS)),
+    };
+    let host = args.host.as_deref().filter(|_| args.role == Role::Writer);
+    let user = args.user.as_deref().or(host).unwrap_or(args.role.as_str());
+    let mut statements = bucket.statements(args.role, host.unwrap_or_default());
+    if maker == Some(Maker::Ceph) {
+        let present = client.finish(store.owner_and_policy()).map_err(|error| {
+            Failure::from(error).hint(
+                "Ceph has one policy for all users of a bucket; run this with the access key of its owner",
+            )
+        })?;
+        statements = with_others(&bucket, (user, statements), present)?;
+    }
+    let policy = json!({ "Version": "2012-10-17", "Statement": statements });
+    if maker.is_none() {
+        let why = found.err().map_or("its kind is not known".to_owned(), |error| chain(&error));
+        context.output.warning(&format!(
+            "this is Amazon's form, which the server may refuse or ignore ({why}); see --server"
+        ));
+    }
+    if !is_whole_address {
+        context.output.note("This allows locks of up to 30 days. For longer ones, give the repository's address instead of --bucket.");
+    }
+    advise(&bucket, (&options, user), &policy, context);
+    if context.output.json {
+        context.output.document(&policy)
+    } else {
+        context.output.text(&format!("{policy:#}\n"))
+    }
+}
+
+/// The bucket, and whether its options are known. `--bucket` takes them from a store of that name that is in use here.
+fn options(args: &PolicyArgs, context: &Context) -> Result<(S3Options, bool), Failure> {
     let parsed = match (&args.bucket, &args.url) {
         (Some(bucket), _) => {
-            Some(S3Options::parse(&format!("{bucket}/{}", args.prefix.as_deref().unwrap_or_default())))
+            let bare = S3Options::parse(&format!("{bucket}/{}", args.prefix.as_deref().unwrap_or_default()))
+                .map_err(Failure::usage)?;
+            let (named, configured) = (context.named_repository()?, context.settings()?.repository.values());
+            let urls =
+                configured.flat_map(|one| one.replica.iter().map(|replica| &replica.url).chain([&one.url]));
+            let mut known = named.iter().chain(urls).filter_map(|url| place::bucket(url)?.ok());
+            let known = known.find(|one| (&one.bucket, &one.prefix) == (&bare.bucket, &bare.prefix));
+            return Ok(known.map_or((bare, false), |known| (known, true)));
         }
         (None, Some(url)) => place::bucket(url),
-        (None, None) => place::bucket(&context.repository(None)?.url),
+        (None, None) => context.repository(None)?.urls().find_map(place::bucket),
     };
     let parsed = parsed.ok_or_else(|| {
         Failure::usage("a policy is for an S3 bucket")
             .hint("name one with --bucket, or a URL s3://BUCKET/PREFIX")
     })?;
-    let options = parsed.map_err(Failure::usage)?;
-    let place = Place { partition: &args.partition, bucket: &options.bucket, prefix: &options.prefix };
-    let host = args.host.as_deref().unwrap_or_default();
-    let policy = policy(args.role, host, &place, options.lock);
-    if context.output.json {
-        context.output.document(&policy)?;
-    } else {
-        context.output.text(&format!("{policy:#}\n"))?;
-    }
-    Ok(Outcome::Done)
+    Ok((parsed.map_err(Failure::usage)?, true))
 }
 
-/// The location of the objects.
-struct Place<'a> {
-    partition: &'a str,
-    bucket: &'a str,
-    /// Empty, or ending in `/`.
-    prefix: &'a str,
+fn refuse_without_policies(maker: Option<Maker>) -> Result<(), Failure> {
+    let (name, instead) = match maker {
+        None | Some(Maker::Amazon | Maker::Minio | Maker::Ceph) => return Ok(()),
+        Some(Maker::Garage) => (
+            "Garage",
+            "give the key its rights with `garage bucket allow --read --write`; it can then delete \
+            everything, so let another machine `lifeboat copy` to a place that the hosts cannot reach",
+        ),
+        Some(Maker::Backblaze) => {
+            ("Backblaze B2", "make an application key for this bucket alone, and use `lock=compliance`")
+        }
+        Some(Maker::Cloudflare) => (
+            "Cloudflare R2",
+            "make a token for this bucket alone; it can delete everything, so let another \
+            machine `lifeboat copy` to a place that the hosts cannot reach",
+        ),
+        Some(Maker::Google) => (
+            "Google Cloud Storage",
+            "give the service account a role on this bucket alone, and keep soft delete on",
+        ),
+    };
+    Err(Failure::usage(format!("{name} takes no policy")).hint(instead))
 }
 
-fn policy(role: Role, host: &str, place: &Place<'_>, lock: Option<LockPolicy>) -> Value {
-    let arn = format!("arn:{}:s3:::{}", place.partition, place.bucket);
-    let maker = Maker { arn, prefix: place.prefix };
-    let mut statements = vec![maker.list("List", "s3:ListBucket")];
-    statements.extend(rights::grants(role, host).iter().map(|grant| maker.statement(grant)));
-    if let Some(lock) = lock {
-        statements.push(maker.on_locked("SeeLocks", "s3:GetObjectRetention"));
-        statements.push(maker.lock("Lock", lock));
-        let bucket = ["s3:GetBucketVersioning", "s3:GetBucketObjectLockConfiguration"];
-        let arn = &maker.arn;
-        let see = json!({ "Sid": "SeeBucket", "Effect": "Allow", "Action": bucket, "Resource": [arn] });
-        statements.push(see);
-        statements.push(maker.forbid());
+/// The statements of the bucket's `present` policy, with `own` in the place of those that were printed for `user` before.
+fn with_others(
+    bucket: &Bucket<'_>,
+    (user, own): (&str, Vec<Value>),
+    (owner, present): (String, Option<String>),
+) -> Result<Vec<Value>, Failure> {
+    if user == owner {
+        return Err(Failure::usage(format!("{user} owns the bucket, and can change its policy"))
+            .hint("name another user with --user"));
     }
-    json!({ "Version": "2012-10-17", "Statement": statements })
+    let present: Value = serde_json::from_str(present.as_deref().unwrap_or("{}"))
+        .map_err(|error| Failure::of(ErrorKind::Failed, &error).context("the bucket's policy"))?;
+    let mut all = match &present["Statement"] {
+        Value::Array(all) => all.clone(),
+        one => Vec::from_iter(one.is_object().then(|| one.clone())),
+    };
+    // An object belongs to whoever has written it, so even the bucket's owner needs a grant.
+    for (who, statements) in
+        [(owner.as_str(), vec![bucket.on_objects("Own", "Allow", &["s3:*"], &["*".into()])]), (user, own)]
+    {
+        let mark =
+            format!("Lifeboat{}", &blake3::hash(format!("{who} {}", bucket.prefix).as_bytes()).to_hex()[..8]);
+        let (tenant, name) = who.split_once('$').unwrap_or(("", who));
+        all.retain(|one| !one["Sid"].as_str().is_some_and(|name| name.starts_with(&mark)));
+        for mut one in statements {
+            one["Sid"] = format!("{mark}{}", one["Sid"].as_str().unwrap_or_default()).into();
+            one["Principal"] = json!({ "AWS": [format!("arn:aws:iam::{tenant}:user/{name}")] });
+            all.push(one);
+        }
+    }
+    Ok(all)
 }
 
-struct Maker<'a> {
-    arn: String,
-    prefix: &'a str,
-}
-
-impl Maker<'_> {
-    fn statement(&self, grant: &Grant) -> Value {
-        let keys: Vec<&str> = grant.keys.iter().map(String::as_str).collect();
-        let actions: &[&str] = match grant.act {
-            Act::ListVersions => return self.list(grant.name, "s3:ListBucketVersions"),
-            Act::Create => return self.create(grant.name, &keys),
-            Act::Read => &["s3:GetObject"],
-            Act::ReadVersions => &["s3:GetObject", "s3:GetObjectVersion"],
-            Act::Delete => &["s3:DeleteObject"],
-            Act::DeleteVersions => &["s3:DeleteObjectVersion"],
-            Act::WarmUp => &["s3:RestoreObject"],
-        };
-        self.allow(grant.name, actions, &keys)
-    }
-
-    fn list(&self, sid: &str, action: &str) -> Value {
-        let mut statement = json!({
-            "Sid": sid,
-            "Effect": "Allow",
-            "Action": [action],
-            "Resource": [self.arn],
-        });
-        if !self.prefix.is_empty() {
-            let below = format!("{}*", self.prefix);
-            // `IfExists`, because HEAD needs this right too; otherwise S3 reports a missing object as access
-            // denied.
-            statement["Condition"] = json!({ "StringLikeIfExists": { "s3:prefix": [below] } });
+/// Says how to attach the policy, and what it does not prevent.
+fn advise(bucket: &Bucket<'_>, (options, user): (&S3Options, &str), policy: &Value, context: &Context) {
+    let (user, name, endpoint) = (shell(user), &options.bucket, options.endpoint.as_deref().unwrap_or("URL"));
+    let (server, commands) = match bucket.maker {
+        Maker::Minio => (
+            "MinIO",
+            format!(
+                "mc admin policy create ALIAS {user} FILE && mc admin policy attach ALIAS {user} --user {user}"
+            ),
+        ),
+        Maker::Ceph => (
+            "Ceph",
+            format!(
+                "aws s3api put-bucket-policy --endpoint-url {endpoint} --bucket {name} --policy file://FILE"
+            ),
+        ),
+        _ if policy.to_string().len() > INLINE_MAX => {
+            return context.output.note("Attach this as a managed policy: it is too long for an inline one.");
         }
-        statement
-    }
-
-    fn allow(&self, sid: &str, actions: &[&str], keys: &[&str]) -> Value {
-        let resources: Vec<String> =
-            keys.iter().map(|key| format!("{}/{}{key}", self.arn, self.prefix)).collect();
-        json!({ "Sid": sid, "Effect": "Allow", "Action": actions, "Resource": resources })
-    }
-
-    /// Allows `action` on the objects that are locked.
-    fn on_locked(&self, sid: &str, action: &str) -> Value {
-        let patterns: Vec<String> = ObjectKind::locked().map(ObjectKind::pattern).collect();
-        self.allow(sid, &[action], &patterns.iter().map(String::as_str).collect::<Vec<_>>())
-    }
-
-    /// Allows writes that do not overwrite anything.
-    fn create(&self, sid: &str, keys: &[&str]) -> Value {
-        let mut statement = self.allow(sid, &["s3:PutObject"], keys);
-        statement["Condition"] = json!({ "Null": { "s3:if-none-match": "false" } });
-        statement
-    }
-
-    /// Allows retention in the configured mode and for the configured time, plus a day for clock skew.
-    fn lock(&self, sid: &str, lock: LockPolicy) -> Value {
-        let days = lock.duration.as_secs().div_ceil(86_400) + 1;
-        let mut statement = self.on_locked(sid, "s3:PutObjectRetention");
-        statement["Condition"] = json!({
-            "StringEquals": { "s3:object-lock-mode": lock.mode.as_str().to_uppercase() },
-            "NumericLessThanEquals": { "s3:object-lock-remaining-retention-days": days.to_string() },
-        });
-        statement
-    }
-
-    /// Denies the rights that no role may have, overriding any other grant.
-    fn forbid(&self) -> Value {
-        let actions = [
-            "s3:BypassGovernanceRetention",
-            "s3:PutBucketVersioning",
-            "s3:PutBucketObjectLockConfiguration",
-            "s3:PutLifecycleConfiguration",
-        ];
-        let resources = [self.arn.clone(), format!("{}/{}*", self.arn, self.prefix)];
-        json!({ "Sid": "NeverUnlock", "Effect": "Deny", "Action": actions, "Resource": resources })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::Value;
-
-    use super::{Place, policy};
-    use crate::base::role::Role;
-    use crate::store::s3::options::S3Options;
-
-    /// All statements for a role, with locks.
-    fn all_statements(role: Role) -> Vec<Value> {
-        let place = Place { partition: "aws", bucket: "b", prefix: "p/" };
-        let lock = S3Options::parse("bucket/p?lock=governance&lock-for=30d").unwrap().lock;
-        policy(role, "web1", &place, lock)["Statement"].as_array().unwrap().clone()
-    }
-
-    fn statements(role: Role) -> Vec<Value> {
-        all_statements(role).into_iter().filter(|statement| statement["Effect"] == "Allow").collect()
-    }
-
-    #[test]
-    fn nobody_bypasses_a_lock_and_a_writer_locks_in_one_mode_for_as_long_as_is_meant() {
-        for role in [Role::Writer, Role::Maintainer, Role::Restorer] {
-            let denied: Vec<Value> =
-                all_statements(role).into_iter().filter(|statement| statement["Effect"] == "Deny").collect();
-            assert!(denied[0]["Action"].to_string().contains("s3:BypassGovernanceRetention"));
-            assert!(!allows(role, "s3:BypassGovernanceRetention", "arn:aws:s3:::b/p/packs/00/1"));
-            assert!(allows(role, "s3:PutObjectRetention", "arn:aws:s3:::b/p/packs/00/1"));
-            assert!(!allows(role, "s3:PutObjectRetention", "arn:aws:s3:::b/p/sessions/1"));
-            let lock = statements(role).into_iter().find(|statement| statement["Sid"] == "Lock").unwrap();
-            assert_eq!(lock["Condition"]["StringEquals"]["s3:object-lock-mode"], "GOVERNANCE");
-            let days = &lock["Condition"]["NumericLessThanEquals"]["s3:object-lock-remaining-retention-days"];
-            assert_eq!(days, "31");
+        _ => return,
+    };
+    context.output.note(&format!("For {server}'s user {user}. Save it, and run: {commands}"));
+    let rest = match bucket.locks {
+        Some(_) => {
+            "nor limit the length of a lock; `lifeboat recover` undoes the first, and a quota bounds the cost of the second"
         }
-        let version = "arn:aws:s3:::b/p/packs/00/1";
-        for (role, reads, deletes) in
-            [(Role::Writer, false, false), (Role::Maintainer, true, true), (Role::Restorer, true, false)]
-        {
-            assert_eq!(allows(role, "s3:GetObjectVersion", version), reads, "{role:?}");
-            assert_eq!(allows(role, "s3:DeleteObjectVersion", version), deletes, "{role:?}");
-        }
-        let place = Place { partition: "aws", bucket: "b", prefix: "" };
-        let text = policy(Role::Writer, "web1", &place, None).to_string();
-        assert!(!text.contains("Retention"), "nothing of locks where nothing is locked: {text}");
-    }
-
-    /// True if a statement allows `action` on objects that match `key`.
-    fn allows(role: Role, action: &str, key: &str) -> bool {
-        let holds = |statement: &Value| {
-            let actions = statement["Action"].as_array().unwrap();
-            let resources = statement["Resource"].as_array().unwrap();
-            let matches = |pattern: &str| match pattern.strip_suffix('*') {
-                Some(start) => key.starts_with(start),
-                None => key == pattern,
-            };
-            actions.iter().any(|one| one == action)
-                && resources.iter().any(|one| matches(one.as_str().unwrap()))
-        };
-        statements(role).iter().any(holds)
-    }
-
-    #[test]
-    fn a_writer_deletes_sessions_alone_and_replaces_nothing() {
-        let writer = Role::Writer;
-        assert!(allows(writer, "s3:DeleteObject", "arn:aws:s3:::b/p/sessions/web1/1"));
-        assert!(!allows(writer, "s3:DeleteObject", "arn:aws:s3:::b/p/sessions/db1/1"));
-        for kept in ["config", "keys/a.age", "packs/00/1", "index/1", "snapshots/h/1", "epochs/00000001"] {
-            let key = format!("arn:aws:s3:::b/p/{kept}");
-            assert!(!allows(writer, "s3:DeleteObject", &key), "{kept}");
-        }
-        for statement in statements(writer) {
-            if statement["Action"].as_array().unwrap().iter().any(|action| action == "s3:PutObject") {
-                assert_eq!(statement["Condition"]["Null"]["s3:if-none-match"], "false", "{statement}");
-            }
-        }
-        let others = ["snapshots/db1/1", "sessions/db1/1", "evidence/claims/r/00000001"];
-        for closed in ["config", "keys/a.age", "epochs/00000001", "decisions/1"].into_iter().chain(others) {
-            assert!(!allows(writer, "s3:PutObject", &format!("arn:aws:s3:::b/p/{closed}")), "{closed}");
-        }
-        assert!(allows(writer, "s3:GetObject", "arn:aws:s3:::b/p/keys/writer-web1-01234567.age"));
-        for hidden in ["packs/00/1", "keys/restorer-owner-01234567.age", "snapshots/db1/1"] {
-            assert!(!allows(writer, "s3:GetObject", &format!("arn:aws:s3:::b/p/{hidden}")), "{hidden}");
-        }
-    }
-
-    #[test]
-    fn only_a_restorer_has_packs_warmed_up() {
-        let pack = "arn:aws:s3:::b/p/packs/10/1";
-        assert!(allows(Role::Restorer, "s3:RestoreObject", pack));
-        for role in [Role::Writer, Role::Maintainer] {
-            assert!(!allows(role, "s3:RestoreObject", pack));
-        }
-    }
-
-    #[test]
-    fn no_role_reaches_beyond_its_prefix() {
-        for role in [Role::Writer, Role::Maintainer, Role::Restorer] {
-            for statement in statements(role) {
-                let resources = statement["Resource"].as_array().unwrap();
-                for resource in resources.iter().map(|resource| resource.as_str().unwrap()) {
-                    let lists = statement["Condition"]["StringLikeIfExists"]["s3:prefix"][0] == "p/*";
-                    // The bucket's own settings have no prefix.
-                    let looks = statement["Sid"] == "SeeBucket";
-                    assert!(resource.starts_with("arn:aws:s3:::b/p/") || lists || looks, "{statement}");
-                }
-            }
-        }
-    }
+        None => "so switch on the bucket's versioning: `lifeboat recover` then undoes it",
+    };
+    context.output.warning(&format!("no policy on {server} can forbid overwriting an object, {rest}"));
 }
