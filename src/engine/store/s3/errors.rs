@@ -45,6 +45,8 @@ const EXPIRED: &str = "ExpiredToken TokenRefreshRequired ExpiredTokenException";
 /// Codes for a full store.
 const FULL: &str = "QuotaExceeded InsufficientStorage InsufficientCapacity StorageFull XMinioStorageFull \
     XMinioAdminBucketQuotaExceeded";
+/// Garage and B2 deny access instead, with these words.
+const FULL_WORDS: [&str; 2] = ["quota is reached", "storage cap exceeded"];
 
 /// Codes of transient errors, whatever the status.
 const TRANSIENT: &str = "InternalError InternalFailure ServiceUnavailable ServiceFailure Busy RequestTimeout \
@@ -93,7 +95,12 @@ fn of_answer(asked: Asked<'_>, answer: Answer) -> StoreError {
             StoreError::Throttled { location, key, action: asked.action, after }
         }
         ("InvalidObjectState", _) => StoreError::Cold { location, key, class: "an archive class".into() },
-        _ if is(FULL) || answer.status == 507 => StoreError::Full { location, key },
+        _ if is(FULL)
+            || answer.status == 507
+            || FULL_WORDS.iter().any(|words| answer.message.contains(words)) =>
+        {
+            StoreError::Full { location, key }
+        }
         _ if is(TRANSIENT) => service(asked, answer, true),
         // On real S3, a listing returns 404 only for a missing bucket, and then with an error code.
         ("", 404) if asked.action == "list" => no_s3_server(&location),
@@ -328,4 +335,17 @@ fn shortened(text: &str) -> String {
 /// Whether the server has said that it does not implement the request, or one of its headers.
 pub fn is_unknown_request(error: &StoreError) -> bool {
     matches!(error, StoreError::Service { code, .. } if matches!(&**code, "NotImplemented" | "HTTP 501"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_quota_is_no_lack_of_rights() {
+        let (code, message) = ("AccessDenied".into(), "Forbidden: Bucket size quota is reached".into());
+        let answer = Answer { status: 403, code, message, ..Answer::default() };
+        let asked = Asked { location: "s3://bucket", key: "config", action: "write" };
+        assert!(matches!(of_answer(asked, answer), StoreError::Full { .. }));
+    }
 }
