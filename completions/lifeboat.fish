@@ -89,6 +89,7 @@ complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "recover" -d 'Undo
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "copy" -d 'Copy snapshots into another repository'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "import" -d 'Take over the history of restic, or a tar archive, as snapshots'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "rewrite" -d 'Remove files from old snapshots, or change their tags'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "disk" -d 'Let several disks take turns at one mount point'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "replica" -d 'Manage the replicas of a repository on several stores'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "lock" -d 'Keep the objects that snapshots need locked (S3 Object Lock), and report those that are not'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "store" -d 'Test a repository\'s store, and print a bucket\'s policies and lifecycle rules'
@@ -962,6 +963,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_s
 always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l print -d 'Write a page beside it, for printing and keeping where a disaster cannot reach it'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l test -d 'Open the new kit in an empty environment, as `setup` does; exit status 3 if that fails'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l key-inside -d 'Put a new key into the archive: whoever has the archive can read every backup'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l new-passphrase -d 'Ask for the new passphrase on the terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l json -d 'Print one JSON document on standard output, and nothing else there'
@@ -988,6 +990,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_s
 always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l force -d 'Replace existing files that differ'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l recover -d 'First undo an attack on the bucket, as `lifeboat recover --apply` does'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s v -l verbose -d 'More detail; repeat for more'
@@ -3152,6 +3155,94 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s q -l quiet
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -f -a "add" -d 'Add the empty disk that is mounted in the place of the repository\'s disk'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -f -a "list" -d 'Show the age of each disk\'s last backup, and which disk is due next'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -f -a "remove" -d 'Give up a disk that is lost, broken or retired'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l copy -d 'The disk was cloned from another one; tell them apart from now on'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
@@ -3475,7 +3566,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -f -a "probe" -d 'Test whether a store is safe for a repository'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -f -a "policy" -d 'Print the IAM policy that a role needs'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -f -a "policy" -d 'Print the policy that a role needs, for the bucket\'s kind of server'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -f -a "lifecycle" -d 'Print the lifecycle rules that move old file contents to a cheaper storage class'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
@@ -3504,6 +3595,10 @@ restorer\t'Reads everything, manages keys'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l host -d 'The host of a writer\'s key: it writes its own snapshots only, and reads its own key slot' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l bucket -d 'The bucket, instead of a URL' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l prefix -d 'The prefix of its keys in that bucket' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l server -d 'The kind of server (default: Amazon without an endpoint, or else as the server answers)' -r -f -a "amazon\t'A policy for an IAM user or role'
+minio\t'A policy for `mc admin policy`'
+ceph\t'The bucket\'s policy, with the user added; needs the owner\'s access key'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l user -d 'The server\'s user who gets the rights (default: the name of the host, or of the role)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l partition -d 'The partition: aws, aws-cn or aws-us-gov' -r -f -a "aws\t''
 aws-cn\t''
 aws-us-gov\t''"

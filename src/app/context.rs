@@ -53,6 +53,8 @@ pub struct Context {
     pub trusts_removed_keys: Cell<bool>,
     /// True if the command lists the damage that it meets, so that no warning needs to.
     pub lists_damage: Cell<bool>,
+    /// True if the command is about the replicas, so that none is excused for being unmounted.
+    pub expects_all_replicas: Cell<bool>,
     settings: OnceCell<Settings>,
     interrupt: Interrupt,
     watches_signals: Cell<bool>,
@@ -100,6 +102,7 @@ impl Context {
             has_lost_snapshots: Cell::new(false),
             trusts_removed_keys: Cell::new(false),
             lists_damage: Cell::new(false),
+            expects_all_replicas: Cell::new(false),
             settings: OnceCell::new(),
             interrupt: Interrupt::default(),
             watches_signals: Cell::new(false),

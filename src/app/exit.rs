@@ -44,6 +44,8 @@ pub struct Failure {
     names_job: bool,
     /// True if nothing at all is where a repository was expected, so that the message advises making one.
     pub is_vacant: bool,
+    /// True if the repository was deleted from a bucket that keeps versions.
+    pub is_hidden: bool,
 }
 
 impl Failure {
@@ -57,6 +59,7 @@ impl Failure {
             is_broken_pipe: false,
             names_job: false,
             is_vacant: false,
+            is_hidden: false,
         }
     }
 
@@ -68,6 +71,10 @@ impl Failure {
     /// Makes the message begin with the job `name`.
     pub fn in_job(self, name: &str) -> Self {
         if self.names_job { self } else { Self { names_job: true, ..self.context(format!("job {name}")) } }
+    }
+
+    pub fn hidden_if(self, is_hidden: bool) -> Self {
+        Self { is_hidden, ..self }
     }
 
     pub fn vacant_if(self, is_vacant: bool) -> Self {

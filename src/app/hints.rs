@@ -94,7 +94,9 @@ impl From<&ConfigError> for Failure {
             ConfigError::Store { source } => Failure::from(&**source).is_vacant,
             _ => false,
         };
-        Failure::of(error.kind(), error).vacant_if(is_vacant)
+        Failure::of(error.kind(), error)
+            .vacant_if(is_vacant)
+            .hidden_if(matches!(error, ConfigError::Deleted { .. }))
     }
 }
 

@@ -7,6 +7,7 @@ pub mod console;
 pub mod context;
 pub mod deadline;
 pub mod disks;
+pub mod epochs;
 pub mod exit;
 #[cfg(test)]
 pub mod fixture;
@@ -24,6 +25,7 @@ pub mod plan_file;
 pub mod published;
 pub mod replicas;
 pub mod restic;
+pub mod rotation;
 pub mod scratch;
 pub mod secrets;
 pub mod stranger;

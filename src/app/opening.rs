@@ -1,8 +1,6 @@
 //! Opens a repository: its store, the identities, and the repository itself.
 
-use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::fs::MetadataExt as _;
-use std::os::unix::net::{SocketAddr, UnixListener};
 use std::sync::Arc;
 
 use zeroize::Zeroizing;
@@ -10,7 +8,7 @@ use zeroize::Zeroizing;
 use crate::app::context::{Context, RepositoryChoice};
 use crate::app::exit::Failure;
 use crate::app::secrets::{PassphraseSource, TRIES};
-use crate::app::wear;
+use crate::app::{disks, rotation, wear};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::saved;
@@ -28,14 +26,15 @@ use crate::repo::open::pin::Known;
 use crate::repo::open::prefetch::{self, Purpose};
 use crate::repo::open::stores::{ConnectError, Expect, Stores, connect, load_config};
 use crate::repo::open::{LocalPaths, OpenError, Repository, check_fingerprint};
+use crate::repo::rotation::CarriedKeys;
 use crate::repo::snapshot::clock;
 use crate::settings::model::JobSettings;
 use crate::store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
+use crate::store::place::Scheme;
 use crate::store::tuning::Tuning;
 use crate::sys::clock::SystemClock;
-use crate::sys::error::SysError;
 use crate::sys::file::read_bounded;
 use crate::sys::meta::owners::Owners;
 use crate::sys::{process, status_line, terminal};
@@ -87,13 +86,24 @@ pub fn store(context: &Context, choice: &RepositoryChoice, expect: Expect<'_>) -
     let was_here = |location: &str| local.as_ref().is_some_and(|paths| was_used(paths, location));
     let (parity, observer) = (context.parity(choice)?, Some(wear::observer(context, choice)));
     let tuning = &Tuning { parity, observer, ..choice.tuning.clone() };
-    connect(&Stores { tuning, ..choice.stores() }, expect, local.as_ref(), context.interrupt_flag()).map_err(
-        |error| match &error {
-            ConnectError::Store(StoreError::NoStore { location }) if was_here(location) => gone(location),
-            ConnectError::Store(cause) => another_users(&choice.url, cause).unwrap_or_else(|| cause.into()),
-            error => error.into(),
-        },
+    let replicas = &rotation::expected_replicas(context, choice);
+    let client = connect(
+        &Stores { tuning, replicas, ..choice.stores() },
+        expect,
+        local.as_ref(),
+        context.interrupt_flag(),
     )
+    .map_err(|error| match &error {
+        ConnectError::Store(StoreError::NoStore { location }) if was_here(location) => {
+            gone(context, location)
+        }
+        ConnectError::Store(cause) => another_users(&choice.url, cause).unwrap_or_else(|| cause.into()),
+        error => error.into(),
+    })?;
+    if matches!(expect, Expect::Repository) {
+        rotation::welcome(context, choice, &client);
+    }
+    Ok(client)
 }
 
 /// One store of `choice` by itself, whatever it holds.
@@ -102,16 +112,27 @@ pub fn single(context: &Context, choice: &RepositoryChoice, url: &str) -> Result
 }
 
 fn was_used(paths: &LocalPaths, location: &str) -> bool {
-    matches!(Known::of(&paths.state, location).pinned(), Ok(Some(_)))
+    let known = Known::of(&paths.state, location);
+    // A fingerprint in the configuration takes the place of the pin.
+    matches!(known.pinned(), Ok(Some(_))) || CarriedKeys::load(&known).config().is_some()
 }
 
 /// The error for a repository that has disappeared, most likely because its disk is not mounted.
-fn gone(location: &str) -> Failure {
-    let what = format!(
-        "there is no repository at {location}, where this machine has used one: is its disk mounted?"
-    );
-    Failure::new(ErrorKind::NoRepository, what)
-        .hint("mount it, or put back a copy; if it is gone for good, `lifeboat init` makes a new one")
+fn gone(context: &Context, location: &str) -> Failure {
+    let what = format!("there is no repository at {location}, where this machine has used one");
+    if Scheme::of(location).is_bucket() {
+        return Failure::new(ErrorKind::NoRepository, what)
+            .hint("put back a copy; if it is gone for good, `lifeboat init` makes a new one");
+    }
+    let what = format!("{what}: is its disk mounted?");
+    let add = rotation::add_command(context, location);
+    Failure::new(ErrorKind::NoRepository, what).hint(match store::directory_of(location) {
+        Some(dir) if disks::is_away(context, &dir) => "nothing is mounted there now; mount it, and run this again".into(),
+        _ if Scheme::of(location).has_policy() => {
+            "mount it, or put back a copy; if it is gone for good, `lifeboat init` makes a new one".into()
+        }
+        _ => format!("mount it, or put back a copy; if this is a new disk, which replaces the old one or takes turns with it: `{add}`"),
+    })
 }
 
 /// If access was denied to another user's directory, returns an error that names the owner.
@@ -291,25 +312,6 @@ pub fn warn_if_lost(context: &Context, is_lost: bool) -> bool {
     is_lost
 }
 
-/// Keeps other processes on this machine from writing epoch records, on a store without conditional writes:
-/// two writers would both believe they had won. The lock is an abstract socket, because that excludes other
-/// users too and works on a full disk.
-pub fn lock_epochs(repository: &Repository) -> Result<Option<UnixListener>, Failure> {
-    if repository.config().has_exclusive_create() {
-        return Ok(None);
-    }
-    let name = format!("lifeboat-epochs-{}", repository.id());
-    match SocketAddr::from_abstract_name(&name).and_then(|address| UnixListener::bind_addr(&address)) {
-        Ok(lock) => Ok(Some(lock)),
-        Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => {
-            let text = "another process on this machine is pruning this repository or removing a key";
-            Err(Failure::new(ErrorKind::Busy, text)
-                .hint(format!("try again when it has finished; `ss -xlp | grep {name}` names the process")))
-        }
-        Err(error) => Err(SysError::new("lock", name, error).into()),
-    }
-}
-
 /// Opens the repository `choice`.
 pub fn chosen(context: &Context, choice: &RepositoryChoice, role: Role) -> Result<Repository, Failure> {
     chosen_for(context, choice, role, Purpose::Other)
@@ -331,6 +333,7 @@ fn chosen_for(
     let pinned = choice.fingerprint.as_deref();
     // Before asking for a passphrase, make sure that this is the right repository.
     check_fingerprint(&client, &config, pinned, &paths)?;
+    rotation::admit(context, (&client, &config), purpose == Purpose::Backup)?;
     prefetch::beside_key(&client, &paths.state, &config, purpose);
     let repository = if choice.identity_files.is_empty()
         && matches!(choice.passphrase, None | Some(PassphraseSource::Terminal))
@@ -413,7 +416,7 @@ pub fn without_config(
         (ErrorKind::NoRepository, None)
             if matches!(error, ConfigError::NoRepository { .. }) && was_used(&paths, &client.location()) =>
         {
-            gone(&client.location())
+            gone(context, &client.location())
         }
         _ => Failure::from(error),
     };
@@ -453,9 +456,17 @@ fn warn_of_loss(context: &Context, repository: &Repository) {
     let Some(first) = lost.first() else { return };
     context.has_lost_snapshots.set(true);
     let options: Vec<String> = lost.iter().map(|key| format!("--accept {key}")).collect();
+    let location = repository.client().location();
+    let is_disk =
+        repository.client().store().replicas().is_none() && Scheme::of(&location) == Scheme::Directory;
+    let copy = if is_disk {
+        "; for a copy that takes turns with its original, see lifeboat-rotating-disks(7)"
+    } else {
+        ""
+    };
     context.output.warning(&format!(
         "the repository has lost {first}, which this machine made; somebody may have replaced it with an \
-         older state; if it was removed on purpose, run `lifeboat check {}`",
+         older state{copy}; if it was removed on purpose, run `lifeboat check {}`",
         options.join(" ")
     ));
 }

@@ -1,16 +1,20 @@
 //! Tells people of objects that had to be mended, whichever command has read them, and notes them for `status`.
 
+use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::app::context::{Context, RepositoryChoice};
 use crate::app::exit::Failure;
+use crate::app::rotation;
 use crate::app::secrets::OtherKeys;
 use crate::base::error_kind::chain;
 use crate::base::setbacks;
 use crate::base::time::Clock as _;
+use crate::health::rotation::Rotation;
 use crate::health::wear::WearNote;
 use crate::repo::read::wear::Wear;
 use crate::store::error::StoreError;
+use crate::store::place;
 use crate::store::place::Scheme;
 use crate::store::side::watch::{Incident, Observer};
 use crate::store::{directory_of, side};
@@ -25,6 +29,16 @@ fn place_of(url: &str) -> String {
         Some(path) => path.canonicalize().unwrap_or(path).to_string_lossy().into_owned(),
         None => url.split('?').next().unwrap_or(url).trim_end_matches('/').to_owned(),
     }
+}
+
+fn disks_at(state: &Path, url: &str) -> Rotation {
+    place::parse(url).map(|place| rotation::load_from(state, &place.location())).unwrap_or_default()
+}
+
+/// Like `place_of`, for the disk that is there now. Each of several has its own wear.
+fn disk_of(state: &Path, url: &str) -> String {
+    let rotation = disks_at(state, url);
+    place_of(url) + &rotation.disks.last().map(|disk| disk.id.suffix()).unwrap_or_default()
 }
 
 pub fn observer(context: &Context, choice: &RepositoryChoice) -> Observer {
@@ -47,7 +61,7 @@ pub fn observer(context: &Context, choice: &RepositoryChoice) -> Observer {
                 ));
             }
             if let Some(state) = &state {
-                let mut note = WearNote::load(state, title.clone(), place_of(&url));
+                let mut note = WearNote::load(state, title.clone(), disk_of(state, &url));
                 note.wear.found(key.as_str(), SystemClock.now());
                 setbacks::note(note.save(state), "`status` does not know of the damage that was mended");
             }
@@ -68,15 +82,18 @@ pub fn refusal(error: &StoreError) -> String {
 /// What commands on this machine have mended in the repository at `url`, and no check has seen repaired.
 pub fn waiting(context: &Context, url: &str) -> Wear {
     let state = context.state_dir().ok().filter(|_| context.global.as_of.is_none());
-    let mut wear =
-        state.map(|state| WearNote::load(&state, String::new(), place_of(url)).wear).unwrap_or_default();
+    let mut wear = state
+        .map(|state| WearNote::load(&state, String::new(), disk_of(&state, url)).wear)
+        .unwrap_or_default();
     wear.retain(|_, entry| !entry.is_repaired);
     wear
 }
 
 /// Makes `wear` what `status` shows for the repository `title` at `url`.
 pub fn note(context: &Context, title: &str, url: &str, wear: Wear) -> Result<(), Failure> {
-    Ok(WearNote { repository: title.to_owned(), place: place_of(url), wear }.save(&context.state_dir()?)?)
+    let state = context.state_dir()?;
+    Ok(WearNote { repository: title.to_owned(), place: disk_of(&state, url), disk: None, wear }
+        .save(&state)?)
 }
 
 /// The notes about the configured repositories under their names; without a configuration, all.
@@ -84,9 +101,15 @@ pub fn noted(context: &Context) -> Result<Vec<WearNote>, Failure> {
     let names = context.settings()?.repository.keys();
     let configured: Vec<_> =
         names.flat_map(|name| context.other_repository(name, &OtherKeys::default())).collect();
-    let mut notes = WearNote::list(&context.state_dir()?);
+    let state = context.state_dir()?;
+    let mut notes = WearNote::list(&state);
     notes.retain_mut(|note| {
-        let named = configured.iter().find(|choice| place_of(&choice.url) == note.place);
+        let named = configured.iter().find(|choice| {
+            let (place, disks) = (place_of(&choice.url), disks_at(&state, &choice.url).disks);
+            let disk = disks.iter().find(|disk| note.place.strip_prefix(&place) == Some(&disk.id.suffix()));
+            note.disk = disk.filter(|_| disks.len() > 1).map(|disk| disk.name.clone());
+            disk.map_or(place == note.place, |disk| !disk.is_removed)
+        });
         named.iter().for_each(|choice| note.repository = choice.title());
         note.wear.expire(context.clock.now());
         !note.wear.is_empty() && (named.is_some() || configured.is_empty())

@@ -219,6 +219,8 @@ commands! {
         /// Take over the history of restic, or a tar archive, as snapshots
         Import(commands::import::Command): subcommand,
         Rewrite(commands::rewrite::Args),
+        /// Let several disks take turns at one mount point
+        Disk(commands::disk::Command): subcommand,
         /// Manage the replicas of a repository on several stores
         Replica(commands::replica::Command): subcommand,
         /// Keep the objects that snapshots need locked (S3 Object Lock), and report those that are not

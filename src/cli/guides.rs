@@ -28,7 +28,7 @@ pub const GUIDES: &[Guide] = guides! {
         "postgres", "mysql", "sqlite", "redis", "containers", "disks";
     "Run": "monitoring", "retention", "checks", "parity", "copies", "drills", "memory", "large";
     "Recover": "disaster", "browsing", "versions", "mounting", "point-in-time", "rebuild", "plans", "runbooks";
-    "Stores": "stores", "ssh", "replicas", "object-lock", "cold-storage", "file-systems";
+    "Stores": "stores", "ssh", "rotating-disks", "replicas", "object-lock", "cold-storage", "file-systems";
     "Reference": "input", "json";
 };
 

@@ -32,6 +32,7 @@ use clap::CommandFactory as _;
 use crate::app::context::Context;
 use crate::app::deadline::Deadline;
 use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::rotation;
 use crate::base::error_kind::ErrorKind;
 use crate::base::setbacks;
 use crate::cli::args::{Cli, Command};
@@ -73,6 +74,9 @@ fn run(typed: Vec<OsString>, environment: Environment) -> u8 {
         grace(&cli.command).map(|(grace, status)| Deadline::start(context.interrupt_flag(), grace, status));
     let result = dispatch(&cli.command, &context);
     drop(deadline);
+    if matches!(cli.command, Command::Find(_) | Command::History(_)) {
+        rotation::name_unsearched(&context);
+    }
     report_stores(&context);
     context.report_memory();
     setbacks::take().iter().for_each(|text| context.output.warning(text));
@@ -188,6 +192,7 @@ fn dispatch(command: &Command, context: &Context) -> CommandResult {
         Command::Host(command) => commands::host::run(command, context),
         Command::Store(command) => commands::store::run(command, context),
         Command::Serve(args) => commands::serve::run(args),
+        Command::Disk(command) => commands::disk::run(command, context),
         Command::Replica(command) => commands::replica::run(command, context),
         Command::Lock(command) => commands::lock::run(command, context),
         Command::Recover(args) => commands::recover::run(args, context),

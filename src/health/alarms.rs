@@ -57,6 +57,7 @@ impl Health {
                 ("mass-change", "", format!("mass-change of {name}: contents were destroyed"))
             }
             Kind::DiskFailing => ("check", "/disk", format!("the disk of {name} may be failing")),
+            Kind::DiskDue => ("check", "/turn", format!("a disk of {name} is due")),
             Kind::KitOutdated => ("kit", "", problem.text.clone()),
             Kind::LogArchive => ("wal", "/past", format!("the WAL of {name} needs attention")),
             _ => return None,

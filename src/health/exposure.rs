@@ -22,8 +22,14 @@ const FILE_MAX_BYTES: u64 = 1 << 20;
 pub enum Guard {
     /// It obeys, like a directory.
     Nothing,
-    /// That depends on a bucket's policy, which this machine cannot see.
+    /// That depends on a bucket's policy, which `setup` has not tried.
     Unknown,
+    /// It refuses, but lets objects be replaced, and keeps no versions.
+    Overwrites,
+    /// It locks objects, but lets this machine's access key delete them all the same.
+    Bypassed,
+    /// It keeps what is deleted or replaced as versions, which this machine cannot delete.
+    Versions,
     /// It refuses.
     Refusal,
     /// It keeps every object locked for this many seconds.
@@ -52,12 +58,23 @@ impl Exposure {
         let deletes = match guard {
             Guard::Nothing => format!("{yet} delete them"),
             Guard::Unknown => format!("{yet} delete them unless the bucket's policy forbids it"),
+            Guard::Overwrites => format!("{yet} destroy them by overwriting"),
+            Guard::Bypassed => {
+                format!("{yet} delete them, because the locks do not hold against this access key")
+            }
+            Guard::Versions => {
+                format!("{nor} destroy them: the bucket keeps versions for `lifeboat recover`")
+            }
             Guard::Refusal => format!("{nor} delete them"),
             Guard::Locks(seconds) => {
                 format!("{nor} destroy them while they are locked ({})", spell(Duration::from_secs(seconds)))
             }
         };
-        let way = match (is_writer, matches!(guard, Guard::Refusal | Guard::Locks(_))) {
+        let way = match (is_writer, matches!(guard, Guard::Refusal | Guard::Versions | Guard::Locks(_))) {
+            _ if guard == Guard::Overwrites => "; switch on the bucket's versioning: lifeboat man stores",
+            _ if guard == Guard::Bypassed => {
+                "; compliance mode, or a key with fewer rights, prevents that: lifeboat man stores"
+            }
             (true, true) => "",
             (true, false) => "; a store that refuses deletes prevents that: lifeboat man fleet",
             (false, true) => "; a writer's key prevents the reading: lifeboat man fleet",

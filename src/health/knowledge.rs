@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
 use crate::health::acknowledged::Acknowledged;
 use crate::health::awake::Awake;
@@ -14,6 +15,7 @@ use crate::health::picture::{Goal, Health, JobHealth, LogHealth, Problem, Reposi
 use crate::health::record::{Day, Figures, Record};
 use crate::health::reported::Reported;
 use crate::health::roster::{Entry, Policy, Rules, State};
+use crate::health::rotation::Turns;
 use crate::health::seen::{NO_JOB, Seen};
 use crate::health::wear::WearNote;
 
@@ -73,6 +75,10 @@ pub struct Knowledge {
     pub is_backing_up: bool,
     /// The repositories whose disks are away. Only `watch` looks, because a dead mount would hold `status` up.
     pub unmounted: Vec<String>,
+    /// The addresses that have had several disks.
+    pub turns: Vec<Turns>,
+    /// The repositories that are in buckets alone. Unlike a disk, those cannot merely be away when they are found empty.
+    pub in_buckets: Vec<String>,
 }
 
 impl Knowledge {
@@ -111,7 +117,12 @@ impl Knowledge {
         // forgotten or lost. Manual backups (records named `REPOSITORY/`) are the exception: the query does
         // not list them separately.
         let is_newer = |seen: &Seen| done.is_none_or(|done| seen.asked > done.ended);
+        let emptied = record.and_then(|record| record.last.as_ref()).filter(|last| {
+            last.exit_status == ErrorKind::NoRepository.exit_status()
+                && self.in_buckets.contains(&facts.repository)
+        });
         let backed_up = match seen.max_by_key(|seen| seen.asked) {
+            seen if emptied.map(|last| last.ended) > seen.map(|seen| seen.asked) => None,
             Some(seen) if is_newer(seen) && !facts.name.ends_with('/') => of_job(seen),
             seen => record.and_then(Record::whole_at).max(seen.and_then(of_job)),
         };
@@ -290,6 +301,9 @@ impl Health {
             repository.view_limit_seconds = knowledge.view_limit_seconds(repository, &jobs);
         }
         for job in &mut jobs {
+            for at in knowledge.turns.iter().filter(|at| at.repository == job.repository) {
+                job.backed_up = at.rotation.backed_up(&title(&job.host, &job.job), job.backed_up, now);
+            }
             let repository = repositories.iter().find(|one| one.repository == job.repository);
             job.goals = goals(job, repository.unwrap_or(&RepositoryHealth::default()), &knowledge.host, now);
             let open = knowledge.losses.get(&job.title()).map(|open| open.text.clone());
@@ -322,6 +336,7 @@ impl Health {
             jobs,
             resting,
             repositories,
+            disks: knowledge.turns.iter().flat_map(Turns::rows).collect(),
             exposures: knowledge.exposures.clone(),
             logs,
             expected,

@@ -33,6 +33,7 @@ pub mod problems;
 pub mod record;
 pub mod reported;
 pub mod roster;
+pub mod rotation;
 pub mod screen;
 pub mod seen;
 pub mod wear;

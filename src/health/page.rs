@@ -34,6 +34,16 @@ pub fn page(health: &Health) -> String {
         let pair = |one: &Resting| (title(&one.host, &one.job), one.rest.to_string());
         report.add("Not watched", Body::Pairs(health.resting.iter().map(pair).collect()));
     }
+    if !health.disks.is_empty() {
+        let pairs = health.disks.iter().map(|disk| {
+            let age = disk
+                .backed_up
+                .map(|time| format!("; last backup at {}", format::utc(time)))
+                .unwrap_or_default();
+            (format!("{} of {}", disk.name, disk.repository), format!("{}{age}", disk.state()))
+        });
+        report.add("Disks", Body::Pairs(pairs.collect()));
+    }
     if !health.logs.is_empty() {
         report.add(
             "Points in time",

@@ -142,6 +142,36 @@ impl RepositoryHealth {
     }
 }
 
+/// One of the disks that take turns at an address.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct DiskHealth {
+    pub name: String,
+    pub repository: String,
+    pub replica: Option<String>,
+    pub backed_up: Option<Timestamp>,
+    pub checked: Option<Timestamp>,
+    /// True for the disk that was seen last.
+    pub is_in_use: bool,
+    /// True for the disk to connect next.
+    pub is_due: bool,
+    pub is_damaged: bool,
+    /// True if keys were added while it was away, such as that of a new kit.
+    pub has_old_keys: bool,
+}
+
+impl DiskHealth {
+    pub fn state(&self) -> String {
+        let words = [
+            (self.is_in_use, "connected last"),
+            (!self.is_in_use, "away"),
+            (self.is_due, "due next"),
+            (self.is_damaged, "damaged"),
+            (self.has_old_keys, "lacks the newest keys"),
+        ];
+        Vec::from_iter(words.iter().filter(|(holds, _)| *holds).map(|(_, word)| *word)).join(", ")
+    }
+}
+
 /// The archived log of one database.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct LogHealth {
@@ -265,6 +295,7 @@ pub struct Health {
     /// Jobs that are paused or retired. Those of other hosts are not among `jobs`.
     pub resting: Vec<Resting>,
     pub repositories: Vec<RepositoryHealth>,
+    pub disks: Vec<DiskHealth>,
     /// What a thief of this machine could do to each repository.
     pub exposures: Vec<Exposure>,
     /// The archived log of each database of `jobs` that has one.

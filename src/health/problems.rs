@@ -64,6 +64,12 @@ impl Health {
                 problems.push(Problem::new(&one.repository, text, command).of_kind(Kind::Replicas));
             }
         }
+        for turns in &knowledge.turns {
+            let check = self.repository(&turns.repository).and_then(|one| one.last_check.as_ref());
+            problems.extend(
+                turns.problem(check.is_some_and(|check| check.outcome == Outcome::Damage), self.time),
+            );
+        }
         problems.extend(knowledge.wear.iter().filter_map(WearNote::problem));
         problems.extend(knowledge.others.iter().cloned());
         if self.undelivered > 0 {

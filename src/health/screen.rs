@@ -3,6 +3,7 @@
 use unicode_width::UnicodeWidthStr as _;
 
 use crate::base::time::Timestamp;
+use crate::health::picture::DiskHealth;
 use crate::health::picture::{Health, JobHealth, Problem, ago, span, title};
 use crate::health::roster::State;
 use crate::text::style::Style;
@@ -19,6 +20,9 @@ pub fn screen(health: &Health, width: Option<usize>, style: Style) -> String {
     if !health.jobs.is_empty() {
         text.push_str(&jobs(health).render(width, style));
         text.push('\n');
+    }
+    if !health.disks.is_empty() {
+        text.push_str(&format!("{}\n", disks(&health.disks, health.time).render(width, style)));
     }
     for log in &health.logs {
         let sentence = escape::text(&log.sentence(health.time)).into_owned();
@@ -96,6 +100,19 @@ pub fn knowledge(health: &Health) -> String {
         }
         None => "From this machine's records alone; --refresh queries the repository as well.".into(),
     }
+}
+
+pub fn disks(disks: &[DiskHealth], now: Timestamp) -> Table {
+    let since = |time: Option<Timestamp>| time.map_or("-".to_owned(), |time| ago(time, now));
+    let mut table = Table::of("DISK  OF  AGE  CHECKED  STATE…");
+    for disk in disks {
+        let of = disk
+            .replica
+            .as_ref()
+            .map_or(disk.repository.clone(), |replica| format!("{}/{replica}", disk.repository));
+        table.row([disk.name.clone(), of, since(disk.backed_up), since(disk.checked), disk.state()]);
+    }
+    table
 }
 
 fn jobs(health: &Health) -> Table {

@@ -21,6 +21,9 @@ pub struct WearNote {
     pub repository: String,
     /// Its address, with a directory as an absolute path. A title is only a spelling.
     pub place: String,
+    /// The name of the disk, where several take turns.
+    #[serde(skip)]
+    pub disk: Option<String>,
     pub wear: Wear,
 }
 
@@ -28,7 +31,7 @@ impl WearNote {
     pub fn load(state: &Path, repository: String, place: String) -> Self {
         let wear =
             read_json(&path(state, &place), FILE_MAX_BYTES).map(|note: Self| note.wear).unwrap_or_default();
-        Self { repository, place, wear }
+        Self { repository, place, disk: None, wear }
     }
 
     /// All notes. Damaged files are skipped.
@@ -45,7 +48,8 @@ impl WearNote {
 
     pub fn problem(&self) -> Option<Problem> {
         let count = format::counted(self.wear.len() as u64, "object has", "objects have");
-        let text = format!("its disk may be failing: {count} needed mending");
+        let text =
+            format!("{} may be failing: {count} needed mending", self.disk.as_deref().unwrap_or("its disk"));
         let (text, command) = match self.wear.waiting().count() {
             0 => {
                 (format!("{text} within {COUNTED_DAYS} days; replace the disk"), "lifeboat man parity".into())

@@ -26,12 +26,14 @@ pub struct Done {
     pub warnings: Vec<String>,
     /// What is not locked as it should be, by store.
     pub unlocked: Vec<Unlocked>,
+    /// True if the disk is one of several, and is damaged or lacks the keys or the configuration.
+    pub has_unfit_disk: bool,
 }
 
 impl Done {
     /// Why the job does not end with 0, if so.
     pub fn shortfall(&self) -> Option<ErrorKind> {
-        if self.report.faults > 0 {
+        if self.report.faults > 0 || self.has_unfit_disk {
             Some(ErrorKind::Partial)
         } else if !self.unlocked.iter().all(Unlocked::is_for_old_policy) {
             Some(ErrorKind::Objective)
@@ -53,7 +55,7 @@ pub(super) fn follow(
     let mut warnings = running_servers(work, &report);
     report.warning_count += warnings.len() as u64;
     report.warnings.extend(warnings.iter().cloned());
-    let replicas = catch_up::finish(repository.client(), interrupt);
+    let replicas = catch_up::complete(repository, interrupt);
     if let Some(job) = &work.options.job
         && let Err(error) =
             logs::after_backup(&local.state, (repository, title), (&report.host, job), &report.attachments)
@@ -64,7 +66,7 @@ pub(super) fn follow(
     let unlocked =
         renew::relied_on(repository.client(), Some(own), &report.live_packs, *windows, local, interrupt);
     let figures = figures(&report, before, replicas.as_ref());
-    Done { report, replicas, figures, warnings, unlocked }
+    Done { report, replicas, figures, warnings, unlocked, has_unfit_disk: false }
 }
 
 /// Warnings of database servers whose files were copied while they ran, and that no job dumps.

@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex};
 use crate::app::console::Progress;
 use crate::app::context::{Context, RepositoryChoice};
 use crate::app::exit::{CommandResult, Failure};
-use crate::app::{disks, locks, opening, replicas};
+use crate::app::rotation;
+use crate::app::{locks, opening, replicas};
 use crate::backup::error::BackupError;
 use crate::backup::options::BackupOptions;
 use crate::backup::prepare::{Judge, Resolved, prepare};
@@ -17,6 +18,7 @@ use crate::base::error_kind::chain;
 use crate::base::ids::SnapshotId;
 use crate::base::monitor::{Interrupt, Local};
 use crate::health::change::trail::{Moment, Trail};
+use crate::health::picture::title;
 use crate::health::record::{Figures, Record, Records};
 use crate::inventory;
 use crate::job::after::{self, Done};
@@ -25,6 +27,7 @@ use crate::job::request::Request;
 use crate::job::spec::{Destination, Work};
 use crate::job::{covered, databases, project, still, task};
 use crate::oversight::inventory::jobs;
+use crate::oversight::rotation::written;
 use crate::oversight::stating::Reached;
 use crate::repo::open::prefetch::Purpose;
 use crate::settings::model::Job;
@@ -104,7 +107,8 @@ impl<'a> Run<'a> {
         let progress = self.progress();
         let engine = Engine { monitor: &*progress, interrupt: self.interrupt, clock: self.context.clock };
         let report = restart::until_valid(&work.options, &engine, || {
-            let resolved = first.take().map_or_else(|| self.resolve(&work), Ok)?;
+            let mut resolved = first.take().map_or_else(|| self.resolve(&work), Ok)?;
+            resolved.judge = self.judge(&destination, &work.options.host);
             let repository = destination.repository.clone();
             let runners = still::Runners::new(&work, engine.interrupt);
             let (resolved, held) = still::hold(
@@ -129,6 +133,14 @@ impl<'a> Run<'a> {
         let suspicion = self.leave_trail(report.snapshot);
         let mut done = after::follow(report, &work, &destination, self.earlier().as_ref(), self.interrupt);
         done.figures.suspicion = suspicion;
+        let job = self.job.filter(|_| !done.figures.lacks_source);
+        let complete = job.map(|(name, _)| (title(&done.report.host, name), done.report.time));
+        done.has_unfit_disk = !written(
+            self.context,
+            (&self.choice()?, &destination.repository),
+            done.replicas.as_ref(),
+            complete,
+        );
         self.backed_up(&done)?;
         show(&done)?;
         Ok(done)
@@ -189,14 +201,15 @@ impl<'a> Run<'a> {
             }
             attached.push(Box::new(system));
         }
-        let mut resolved = prepared.attach(attached)?;
-        resolved.judge = self.judge();
-        Ok(resolved)
+        prepared.attach(attached)
     }
 
-    fn judge(&self) -> Option<Judge> {
+    fn judge(&self, destination: &Destination, host: &str) -> Option<Judge> {
         let mut trail = Trail::load(&self.context.state_dir().ok()?, self.recorded_as.as_ref()?);
-        let (before, judged) = (self.earlier(), Arc::clone(&self.trail));
+        // What is new to a disk that has been away is not what has changed since the last backup.
+        let disks = rotation::load(self.context, &destination.repository.client().location());
+        let has_moved = self.job.is_some_and(|(name, _)| disks.has_moved(&title(host, name)));
+        let (before, judged) = (self.earlier().filter(|_| !has_moved), Arc::clone(&self.trail));
         Some(Box::new(move |snapshot, catalogues| {
             trail.judge(snapshot, catalogues, before.as_ref());
             *lock(&judged) = trail;
@@ -237,8 +250,17 @@ impl<'a> Run<'a> {
 
     fn backed_up(&self, done: &Done) -> Result<(), Failure> {
         let context = self.context;
-        self.findings.replace((done.figures.clone(), done.report.first_faults.join("\n")));
-        disks::remember(context, &self.choice()?);
+        let behind = done.replicas.iter().flat_map(|set| &set.replicas).filter(|one| one.state != "ok");
+        let behind = behind.map(|one| {
+            format!(
+                "replica {} is {}: {}",
+                one.name,
+                one.state,
+                one.error.as_deref().unwrap_or("run `lifeboat replica sync`")
+            )
+        });
+        let lines = Vec::from_iter(done.report.first_faults.iter().cloned().chain(behind));
+        self.findings.replace((done.figures.clone(), lines.join("\n")));
         done.warnings.iter().for_each(|text| context.output.warning(text));
         if let Reached::Open(repository) = &*self.reached.borrow() {
             replicas::warn(context, repository.client(), done.replicas.as_ref());

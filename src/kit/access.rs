@@ -19,6 +19,7 @@ use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use crate::kit::ways::{SSH_KEYS, Server, Way};
 use crate::kit::{Archive, FILE_MAX_BYTES, Manifest};
 use crate::store::place::{self, Place};
+use crate::store::s3::certificates;
 use crate::store::ssh::SshTuning;
 use crate::store::ssh::address::SshAddress;
 use crate::store::ssh::command::{self, PROGRAM, quoted, saved_login};
@@ -64,9 +65,14 @@ pub fn gather(
                 way.login_keys = accepted.keys().cloned().collect();
                 keys.extend(accepted);
             }
-            _ => {}
+            Ok(Place::S3(options)) => {
+                way.certificates = certificates::private(&choice.tuning.complete(*options))
+            }
+            Err(_) => {}
         }
-        ways.extend((way.mounted.is_some() || !way.servers.is_empty()).then_some(way));
+        ways.extend(
+            (way.mounted.is_some() || !way.certificates.is_empty() || !way.servers.is_empty()).then_some(way),
+        );
     }
     let sealed = match passphrase {
         _ if keys.is_empty() => None,

@@ -11,13 +11,16 @@ use crate::app::context::{Context, RepositoryChoice};
 use crate::app::exit::Failure;
 use crate::app::opening::{self, prompts};
 use crate::app::published::{RUNBOOKS, SiteFiles};
+use crate::app::rotation;
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use crate::drill::tool_less::RESTORE_SCRIPT;
 use crate::kit::key::{KeyArgs, KitKey, of_repository};
+use crate::kit::note::{AccessNote, access_ids};
 use crate::kit::programs::{self, Programs};
+use crate::kit::test;
 use crate::kit::ways::SSH_KEYS;
 use crate::kit::{
     Archive, CREDENTIALS, FOLDER, MANIFEST, Manifest, Note, PASSPHRASE, PROGRAM, SCHEMA, SITE, access,
@@ -41,6 +44,7 @@ const OWN_PROGRAM: &str = "/proc/self/exe";
 pub struct Request {
     pub output: Option<PathBuf>,
     pub print: bool,
+    pub test: bool,
     pub program: Vec<PathBuf>,
     pub key: KeyArgs,
 }
@@ -92,6 +96,14 @@ pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> 
             .map(|name| (*name).to_owned())
             .collect(),
     };
+    let access = match &key.passphrase {
+        Some(_) => access_ids(&choice, repository.client()).map(|ids| AccessNote {
+            ids,
+            were_used: false,
+            are_given_up: false,
+        }),
+        None => before.as_ref().and_then(|before| Note::of(&before.manifest, context)?.access),
+    };
     let sealed = credentials(&choice, &key, before, &repository, &mut left_out, context);
     let written = sealed.and_then(|credentials| {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -123,9 +135,23 @@ pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> 
         made: Some(manifest.made),
         is_bound: Archive::read(&path)?.map(|kit| kit.is_bound()),
         has_failed: false,
+        access,
     };
     note.save(context)?;
     warn(&manifest, key.is_new, &repository, context)?;
+    if key.is_new {
+        rotation::keys_changed(context, &repository);
+    }
+    match &key.passphrase {
+        _ if !request.test || !left_out.is_empty() => {}
+        Some(passphrase) => {
+            if let Err(failure) = test::opens_alone(&path, passphrase, context) {
+                note.failed(context);
+                left_out.push(format!("something that this machine supplies; {}", failure.message()));
+            }
+        }
+        None => context.output.note("The renewed kit has not been tried, because that takes its passphrase."),
+    }
     Ok(Created { archive: path, page, risk: page::risk(&key), left_out, manifest })
 }
 

@@ -26,7 +26,7 @@ use crate::store::directory_of;
 use crate::sys::error::SysError;
 use crate::text::escape;
 
-pub use self::note::{Affected, Note, after_passwd, after_removal, look_for_key, problems};
+pub use self::note::{Affected, Note, after_passwd, after_removal, look_at_access, look_for_key, problems};
 
 pub const FOLDER: &str = "lifeboat-kit";
 /// The files in the kit: the program, the manifest, a passphrase, access keys, and the configuration.

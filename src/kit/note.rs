@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::app::context::Context;
+use crate::app::context::{Context, RepositoryChoice};
 use crate::app::exit::Failure;
 use crate::app::published::SiteFiles;
 use crate::base::time::Timestamp;
@@ -19,6 +19,7 @@ use crate::repo::keys::slots::list_slots;
 use crate::repo::keys::slots::name::SlotName;
 use crate::settings;
 use crate::store::client::Client;
+use crate::store::place;
 use crate::sys::file::{atomic_write, read_json};
 use crate::text::escape;
 
@@ -48,6 +49,41 @@ pub struct Note {
     /// True if the last `kit test` could not open the repository, and not for lack of the passphrase.
     #[serde(default)]
     pub has_failed: bool,
+    #[serde(default)]
+    pub access: Option<AccessNote>,
+}
+
+/// The access keys in a kit. It may have keys of its own, so only those count as given up that this machine has used too.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct AccessNote {
+    /// A hash of their ids.
+    pub ids: String,
+    pub were_used: bool,
+    pub are_given_up: bool,
+}
+
+/// A hash of the ids of the lasting access keys by which this process opens `choice`; `None` if there are none.
+pub fn access_ids(choice: &RepositoryChoice, client: &Client) -> Option<String> {
+    let keys = choice
+        .urls()
+        .filter_map(|url| place::parse(url).ok()?.access_key(&choice.tuning, client).ok()??.lines);
+    let ids: String = keys.filter_map(|key| key.expose().lines().next().map(str::to_owned)).collect();
+    (!ids.is_empty()).then(|| blake3::hash(ids.as_bytes()).to_hex().to_string())
+}
+
+/// Records whether this machine still uses the access keys of its kits for `choice`.
+pub fn look_at_access(context: &Context, choice: &RepositoryChoice, client: &Client) {
+    let location = client.location();
+    if Note::all(context).iter().any(|note| note.location == location && note.access.is_some())
+        && let Some(ids) = access_ids(choice, client)
+    {
+        update(context, |note| {
+            if let Some(access) = note.access.as_mut().filter(|_| note.location == location) {
+                access.were_used |= access.ids == ids;
+                access.are_given_up = access.were_used && access.ids != ids;
+            }
+        });
+    }
 }
 
 fn load<T: serde::de::DeserializeOwned>(name: &str, context: &Context) -> Option<T> {
@@ -118,6 +154,7 @@ impl Note {
         self.amend(context, |note| {
             note.slot = slot.unwrap_or(&self.slot).to_owned();
             (note.has_lost_key, note.has_failed) = (false, false);
+            note.access.take_if(|access| access.are_given_up);
         });
     }
 
@@ -140,6 +177,11 @@ impl Note {
         }
         if self.has_failed {
             return Some("the kit did not open the repository in its last test");
+        }
+        if self.access.as_ref().is_some_and(|access| access.are_given_up) {
+            return Some(
+                "the kit has an access key that this machine no longer uses; if that still works, `lifeboat kit test` says so",
+            );
         }
         self.is_outdated(context)
             .then_some("the kit is older than the configuration, runbooks or plans, or than the host's name")

@@ -5,6 +5,8 @@
 use std::path::{Path, PathBuf};
 
 use crate::app::context::Context;
+use crate::app::context::RepositoryChoice;
+use crate::app::exit::Outcome;
 use crate::app::exit::{CommandResult, Failure};
 use crate::base::error_kind::ErrorKind;
 use crate::base::secret::SecretText;
@@ -14,6 +16,7 @@ use crate::crypto::identities::IdentitySet;
 use crate::kit::{CREDENTIALS, FILE_MAX_BYTES, FOLDER, MANIFEST, Manifest, PASSPHRASE, SITE, access, key};
 use crate::settings::environment;
 use crate::settings::global::GlobalArgs;
+use crate::store::place::{self, Scheme};
 use crate::sys::file::{atomic_write, create_private, create_private_dir, read_bounded, remove_if_present};
 use crate::text::escape;
 
@@ -24,13 +27,18 @@ pub struct Request {
     pub shares_file: Option<PathBuf>,
     pub host: Option<String>,
     pub force: bool,
+    pub recover: bool,
 }
+
+/// Does what `lifeboat recover --apply` does.
+pub type Recover = fn(RepositoryChoice, &Context) -> CommandResult;
 
 /// Opens the kit, and lets `show` report the configuration that has come back.
 pub fn open(
     request: &Request,
     context: &Context,
     show: fn(&BroughtBack, &Context) -> CommandResult,
+    recover: Recover,
 ) -> CommandResult {
     let dir = request.dir.clone().unwrap_or_else(own_dir);
     let manifest = manifest(&dir, context)?;
@@ -46,14 +54,32 @@ pub fn open(
     let has_site = dir.join(SITE).exists();
     let opened = unseal(&dir, &passphrase, context).and_then(|()| {
         access::install(&dir, &manifest, &passphrase, context)?;
+        install_certificates(&manifest, context)?;
         at_one_of(&manifest, &dir, context, |url, context| {
+            let (is_asked, is_bucket) =
+                (request.recover, Scheme::of(url).is_bucket() && context.global.as_of.is_none());
             let request = bootstrap::Request {
                 url: Some(url.to_owned()),
                 host: request.host.clone().or_else(|| has_site.then(|| manifest.host.clone())),
                 fingerprint: Some(manifest.fingerprint.clone()).filter(|text| !text.is_empty()),
                 force: request.force,
             };
-            show(&bootstrap::bring_back(&request, Some(&kept), context)?, context)
+            let bring_back = || show(&bootstrap::bring_back(&request, Some(&kept), context)?, context);
+            if !(is_asked && is_bucket) {
+                match bring_back() {
+                    Err(failure)
+                        if is_bucket && (failure.is_hidden || failure.kind() == ErrorKind::Damage) =>
+                    {
+                        offer_recovery(failure, (url, &dir), context)?;
+                    }
+                    result => return result,
+                }
+            }
+            let choice =
+                RepositoryChoice { fingerprint: request.fingerprint.clone(), ..context.repository(None)? };
+            // What is left is worth having even if something is lost.
+            let (recovered, opened) = (recover(choice, context)?, bring_back()?);
+            Ok(if recovered == Outcome::Done { opened } else { recovered })
         })
     });
     match &opened {
@@ -72,6 +98,35 @@ pub fn open(
         Err(_) => {}
     }
     opened
+}
+
+/// Asks whether to undo what has caused `failure`. Without consent, fails with the commands that do.
+fn offer_recovery(failure: Failure, (url, dir): (&str, &Path), context: &Context) -> Result<(), Failure> {
+    if context.output.console.is_attended() && !context.output.json {
+        context.output.warn(&escape::lines(failure.message()));
+        let typed =
+            context.output.answer("Bring it back from the bucket's versions now? [y/N] ", "add --recover")?;
+        if ["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()) {
+            return Ok(());
+        }
+    }
+    let (url, file) = (escape::shell(url), escape::shell(&dir.join(PASSPHRASE).to_string_lossy()));
+    Err(failure.hint(format!(
+        "run this again with --recover, which brings it back from the bucket's versions\n\
+         to look first: `lifeboat recover --repo {url} --passphrase-file {file}`"
+    )))
+}
+
+/// Saves the certificates of the kit's buckets where every later command finds them, for those buckets alone.
+fn install_certificates(manifest: &Manifest, context: &Context) -> Result<(), Failure> {
+    let Some(dir) = context.tuning(None).certificates else { return Ok(()) };
+    for way in manifest.ways.iter().filter(|way| !way.certificates.is_empty()) {
+        if let Some(Ok(options)) = place::bucket(&way.url) {
+            create_private_dir(&dir)?;
+            atomic_write(&dir.join(options.file_name()), way.certificates.as_bytes())?;
+        }
+    }
+    Ok(())
 }
 
 /// The program's directory if it holds a kit, otherwise the default kit directory.
@@ -117,9 +172,15 @@ pub fn at_one_of<T>(
         match work(url, &context.with(global)) {
             Err(failure) if matches!(failure.kind(), ErrorKind::Failed | ErrorKind::NoRepository) => {
                 if manifest.urls.len() > 1 {
-                    context.output.warn(&escape::lines(failure.message()));
+                    let vacant = format!("there is no repository at {url}");
+                    context.output.warn(&escape::lines(if failure.is_vacant {
+                        &vacant
+                    } else {
+                        failure.message()
+                    }));
                 }
-                last = failure;
+                // A bucket that can be brought back is the best news.
+                last = if last.is_hidden { last } else { failure };
             }
             result => return result,
         }
@@ -128,7 +189,12 @@ pub fn at_one_of<T>(
     if last.is_vacant {
         last = Failure::new(last.kind(), format!("there is no repository at {}", manifest.urls.join(", ")));
     }
-    if last.kind() == ErrorKind::NoRepository {
+    if last.kind() == ErrorKind::NoRepository && !last.is_hidden {
+        if manifest.urls.iter().all(|url| Scheme::of(url).is_bucket()) && context.global.as_of.is_none() {
+            return Err(
+                last.hint("the bucket shows no earlier version of it either; name a copy with --repo")
+            );
+        }
         let mounted = manifest.ways.iter().find_map(|way| way.mounted.as_deref());
         last =
             last.hint(format!("mount {}, or say where it is now with --repo", mounted.unwrap_or("its disk")));

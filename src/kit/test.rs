@@ -21,6 +21,7 @@ use crate::app::published::CONFIGURATION;
 use crate::app::scratch::Scratch;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
+use crate::base::secret::SecretText;
 use crate::browse::error::BrowseError;
 use crate::browse::row::Row;
 use crate::browse::{cat, ls};
@@ -31,6 +32,7 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::series;
 use crate::repo::tree::EntryKind;
 use crate::settings;
+use crate::settings::environment;
 use crate::sys::child::Ending;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::error::SysError;
@@ -77,6 +79,27 @@ pub fn test(
     } else {
         in_sandbox(&archive, shares_file, context)
     }
+}
+
+/// Opens a kit that this program has just made, in an empty environment. The kit's copy of the program is not run, because
+/// the temporary directory of a hardened machine runs none.
+pub fn opens_alone(archive: &Path, passphrase: &SecretText, context: &Context) -> Result<(), Failure> {
+    let (scratch, own) = (Scratch::create(None, "kit", context)?, environment::own_program()?);
+    let (dir, home) = (scratch.path.join(FOLDER), scratch.path.join("home"));
+    let unpack = || {
+        for entry in tar::Archive::new(File::open(archive)?).entries_with_seek()? {
+            let mut entry = entry?;
+            if entry.header().mode()? & 0o100 == 0 {
+                entry.unpack_in(&scratch.path)?;
+            }
+        }
+        fs::create_dir(&home).and_then(|()| std::os::unix::fs::symlink(&own, dir.join(PROGRAM)))
+    };
+    unpack().map_err(|error| SysError::at("unpack", archive, error))?;
+    atomic_write(&dir.join(PASSPHRASE), passphrase.expose().as_bytes())?;
+    ask::<BroughtBack>(&["kit", "open"], &dir, &dir, &home, context)
+        .map(drop)
+        .map_err(|refusal| refusal.failure)
 }
 
 fn in_sandbox(archive: &Path, shares_file: Option<&Path>, context: &Context) -> Result<Document, Failure> {
@@ -188,7 +211,14 @@ fn ask<T: DeserializeOwned>(
     let program: PathBuf = dir.join(PROGRAM);
     let mut invocation = Invocation::new(&program, words.iter().map(Into::into).chain([path.to_owned()]))
         .variable("HOME", home)
+        // The role of this machine is lost with it.
+        .variable("AWS_EC2_METADATA_DISABLED", "true")
         .variable("PATH", "/usr/bin:/bin");
+    let own = home.join(CONFIGURATION);
+    // The program would find this machine's configuration there.
+    if Path::new(settings::SYSTEM_FILE).exists() && (words == ["kit", "open"] || own.exists()) {
+        invocation = invocation.variable("LIFEBOAT_CONFIG", own);
+    }
     invocation.arguments.push("--json".into());
     invocation.clean_environment = true;
     invocation.environment.directory = Some(home.to_owned());

@@ -19,6 +19,9 @@ pub struct Way {
     pub servers: Vec<Server>,
     /// The fingerprints of the keys that log in there.
     pub login_keys: Vec<String>,
+    /// The private authorities by which a bucket's server is trusted, as PEM.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub certificates: String,
 }
 
 /// An SSH server, as ssh's configuration resolved it.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::app::context::{Context, RepositoryChoice};
 use crate::app::exit::Failure;
+use crate::app::rotation;
 use crate::app::secrets::OtherKeys;
 use crate::app::{choosing, disks, opening, wear};
 use crate::base::error_kind::ErrorKind;
@@ -17,10 +18,12 @@ use crate::health::change::trail::Trail;
 use crate::health::exposure::Exposure;
 use crate::health::kind::Kind;
 use crate::health::knowledge::{FLEET, JobFacts, Knowledge};
+use crate::health::picture;
 use crate::health::picture::{Health, Problem};
 use crate::health::record::Records;
 use crate::health::reported::{Reported, Reports};
 use crate::health::roster::Entry;
+use crate::health::rotation::Turns;
 use crate::health::seen::Seen;
 use crate::health::seen::Source;
 use crate::kit;
@@ -81,6 +84,16 @@ pub fn knowledge(context: &Context, expects: bool) -> Result<Knowledge, Failure>
             .iter()
             .filter(|(_, one)| is_away(&one.url))
             .map(|(name, _)| name.clone())
+            .collect(),
+        turns: repositories(context)?
+            .iter()
+            .flat_map(|choice| rotation::turns(context, choice))
+            .filter(Turns::matters)
+            .collect(),
+        in_buckets: repositories(context)?
+            .iter()
+            .filter(|choice| choice.stores().are_buckets())
+            .map(RepositoryChoice::title)
             .collect(),
         losses: jobs.iter().filter_map(loss).collect(),
         is_backing_up: jobs.iter().any(|job| records.is_running("backup", &job.name)),
@@ -389,6 +402,13 @@ pub fn learn(context: &Context, repository: &Repository, title: &str) -> Result<
     wear::note(context, title, &url, mended)?;
     seen.source = Some(Source { id: repository.id(), url });
     seen.save(&state)?;
+    rotation::note(context, (repository.client(), repository.config()), |disk| {
+        disk.newest =
+            seen.series.iter().map(|one| (picture::title(&one.host, &one.job), one.newest)).collect();
+        // Other hosts write to it too, and a successor has no notes.
+        disk.backed_up =
+            disk.backed_up.max(disk.newest.values().filter(|time| **time <= seen.asked).max().copied());
+    });
     Ok((seen, has_loss))
 }
 

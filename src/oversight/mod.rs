@@ -2,8 +2,10 @@
 
 pub mod alarms;
 pub mod fleet;
+pub mod guard;
 pub mod health;
 pub mod inventory;
 pub mod logs;
 pub mod renamed;
+pub mod rotation;
 pub mod stating;

@@ -16,20 +16,20 @@ use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::health::awake::Awake;
 use crate::health::change::trail::Trail;
-use crate::health::exposure::{Exposure, Guard};
+use crate::health::exposure::Exposure;
 use crate::health::record::{Record, Records};
+use crate::kit;
 use crate::maintain::replicas::catch_up;
 use crate::notify::event::Outcome;
 use crate::oversight::fleet;
+use crate::oversight::guard;
 use crate::oversight::renamed;
 use crate::repo::hosts::notes::{self, Body, Duty, Trouble};
 use crate::repo::open::Repository;
 use crate::repo::open::stores::Expect;
 use crate::settings;
 use crate::settings::model::{Job, JobSettings};
-use crate::store::place::Scheme;
 use crate::store::replicas::status::ReplicaState;
-use crate::store::ssh::ServerFacts;
 use crate::sys::file::{absolute, read_json, write_json};
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
@@ -93,6 +93,10 @@ pub fn after_backup(
             Reached::NotTried | Reached::Refused => return Ok(()),
         };
         note_exposure(context, &choice, &repository);
+        // A person may have signed in with a key of their own.
+        if !has_failed && !context.output.console.is_attended() {
+            kit::look_at_access(context, &choice, repository.client());
+        }
         let host = host_of(context, job.1);
         match typed.filter(|typed| **typed != host) {
             Some(typed) => state(context, &repository, (typed, job.0), &[job]),
@@ -225,49 +229,9 @@ pub fn note_exposure(context: &Context, choice: &RepositoryChoice, repository: &
         (None, source) => source.is_some() && *source == PassphraseSource::of_settings(own),
     });
     if let Some(state) = context.state_dir().ok().filter(|_| is_kept)
-        && let Some(guard) = guard(repository)
+        && let Some(guard) = guard::of(&state, repository)
     {
         // An unusable state directory is reported with the record of the run.
         let _ = Exposure::new(&choice.title(), repository.keyring().role(), guard).save(&state);
-    }
-}
-
-/// What keeps this machine from deleting. With replicas, the weakest store counts. `None` while a server that
-/// has not answered could change the result.
-fn guard(repository: &Repository) -> Option<Guard> {
-    if let Some(lock) = repository.client().common_lock() {
-        return Some(Guard::Locks(lock.duration.as_secs()));
-    }
-    let guards: Vec<Option<Guard>> = repository.client().servers().iter().map(guard_of_store).collect();
-    let weakest =
-        [Some(Guard::Nothing), None, Some(Guard::Unknown)].into_iter().find(|guard| guards.contains(guard));
-    weakest.unwrap_or(Some(Guard::Refusal))
-}
-
-/// What the store at `location` does with a delete. `lifeboat serve` says to which roles it holds this login;
-/// a restorer's is no protection, because it can remove every key.
-fn guard_of_store((location, server): &(String, Option<ServerFacts>)) -> Option<Guard> {
-    match server.as_ref().and_then(|server| server.roles.as_ref()) {
-        Some(roles) if roles.iter().all(|role| *role == Role::Writer) => Some(Guard::Refusal),
-        Some(_) => Some(Guard::Nothing),
-        None => match Scheme::of(location) {
-            Scheme::Serve if server.is_none() => None,
-            Scheme::S3 => Some(Guard::Unknown),
-            Scheme::Serve | Scheme::Sftp | Scheme::Directory => Some(Guard::Nothing),
-        },
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_server_that_has_not_answered_is_not_taken_to_allow_deletes() {
-        assert_eq!(guard_of_store(&("ssh://nas/repo".into(), None)), None);
-        assert_eq!(
-            guard_of_store(&("ssh://nas/repo".into(), Some(ServerFacts::default()))),
-            Some(Guard::Nothing)
-        );
     }
 }

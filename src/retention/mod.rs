@@ -12,6 +12,7 @@ use crate::app::exit::{CommandResult, Failure};
 use crate::app::opening;
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
+use crate::maintain::replicas::catch_up;
 use crate::oversight::{health, renamed};
 use crate::repo::census::protections;
 use crate::repo::open::Repository;
@@ -59,6 +60,9 @@ pub fn forget(
 ) -> Result<(Repository, Vec<SnapshotId>, bool), Failure> {
     let repository = opening::changing(context, job, Role::Maintainer, "forgetting snapshots")?.remembering();
     let (client, keyring) = (repository.client(), repository.keyring());
+    if request.acts() {
+        catch_up::before_deleting(client, context.interrupt_flag());
+    }
     let now = context.clock.now();
     let visibility = Visibility::read(client, keyring)?;
     let protected: HashSet<_> = protections::in_force(&repository, &visibility, now).into_keys().collect();

@@ -62,7 +62,8 @@ keys! {
         /// more than space.
         regroup: Option<bool>,
         /// Where disks take turns: how long one may stay connected before that is a problem, or "0s" for ever (default:
-        /// 40d, once a disk has come back). See lifeboat-rotating-disks(7).
+        /// 40d, once a disk has come back). If it is set, a mirror may stay unmounted for as long.
+        /// See lifeboat-rotating-disks(7).
         swap_within: Option<Duration>,
         /// Upload limit, in bytes per second.
         limit_upload: Option<u64>,

@@ -1,14 +1,21 @@
-//! Saves the shell's S3 settings, because scheduled runs and kits do not inherit environment variables.
+//! Saves the shell's S3 settings, because scheduled runs and kits do not inherit environment variables, and tries what
+//! the access key may do.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
 
 use crate::app::context::Context;
 use crate::app::exit::Failure;
+use crate::app::opening;
+use crate::app::secrets::OtherKeys;
 use crate::base::error_kind::ErrorKind;
+use crate::base::role::Role;
+use crate::kit;
+use crate::oversight::{guard, stating};
 use crate::settings::environment;
 use crate::settings::model::Settings;
 use crate::setup::call::invocation;
+use crate::setup::key;
 use crate::store::place;
 use crate::store::s3::options::{S3Options, with_option};
 use crate::sys::command::Input;
@@ -64,7 +71,10 @@ pub fn credentials(new_url: Option<&String>, context: &Context) -> Option<(PathB
     }
     // The new key could override these credentials for every AWS tool of this user.
     let config = std::fs::read_to_string(path.with_file_name("config")).unwrap_or_default();
-    if ["credential_", "sso_", "role_arn", "aws_access_key_id"].iter().any(|key| config.contains(key)) {
+    if ["credential_", "sso_", "login_session", "role_arn", "aws_access_key_id"]
+        .iter()
+        .any(|key| config.contains(key))
+    {
         return None;
     }
     let (id, secret) = (variable("AWS_ACCESS_KEY_ID")?, variable("AWS_SECRET_ACCESS_KEY")?);
@@ -91,6 +101,20 @@ pub fn expect_access(context: &Context) -> Result<(), Failure> {
                 "put the access key into ~/.aws/credentials, and endpoint=, region= and any profile= into \
                  the repository's URL; then run `lifeboat setup` again",
             ));
+        }
+    }
+    Ok(())
+}
+
+/// Finds out what a thief could do with this machine's access keys, for `status`.
+pub fn try_rights(context: &Context) -> Result<(), Failure> {
+    for (name, _) in key::in_use(context.settings()?) {
+        let choice = context.other_repository(name, &OtherKeys::default())?;
+        if stating::has_key(&choice) && choice.urls().any(|url| options(url).is_some()) {
+            let repository = opening::chosen(context, &choice, Role::Writer)?;
+            guard::try_buckets(context, &choice, &repository)?;
+            kit::look_at_access(context, &choice, repository.client());
+            stating::note_exposure(context, &choice, &repository);
         }
     }
     Ok(())

@@ -7,6 +7,7 @@ use crate::app::choosing::own_host;
 use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::app::opening;
+use crate::app::published::RECOVERED;
 use crate::app::secrets::OtherKeys;
 use crate::inventory::cover::JobScope;
 use crate::kit::{self, Archive, Note};
@@ -34,7 +35,7 @@ pub fn missing(
     let has_new =
         new.new_passphrase || new.new_passphrase_file.is_some() || new.new_passphrase_command.is_some();
     let last = if answers.is_none() { last(request, context) } else { None };
-    let mut words: Vec<OsString> = ["kit", "create"].map(Into::into).to_vec();
+    let mut words: Vec<OsString> = ["kit", "create", "--test"].map(Into::into).to_vec();
     let path = match request.kit.as_ref().or(last.as_ref().map(|(note, _)| &note.archive)) {
         Some(path) => Some(path.clone()),
         None => place_apart(answers, context)?,
@@ -65,7 +66,8 @@ pub fn missing(
         words.push("--key-inside".into());
     } else if has_new || !has_passphrase(answers, context)? {
         // The last kit was carried away, or none is wanted. That must not keep new data from their backups.
-        let is_repeated = will_change || answers.is_none() && last.is_none() && Told::read(context).is_some();
+        let was_set_up = Told::read(context).is_some() || context.state_dir()?.join(RECOVERED).exists();
+        let is_repeated = will_change || answers.is_none() && last.is_none() && was_set_up;
         if is_repeated && request.yes && !has_new && request.kit.is_none() {
             context.output.note("there is no kit here to renew; `lifeboat kit create` makes a new one");
             return Ok(None);
@@ -122,6 +124,7 @@ fn last(request: &Request, context: &Context) -> Option<(Note, Archive)> {
     let choice = context.other_repository(&Note::read(context)?.repository, &OtherKeys::default()).ok()?;
     if let Ok(client) = opening::store(context, &choice, Expect::Repository) {
         kit::look_for_key(context, &client);
+        kit::look_at_access(context, &choice, &client);
     }
     let note = Note::read(context)?;
     let archive = Archive::read(&note.archive).ok()??;

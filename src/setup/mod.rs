@@ -175,6 +175,7 @@ pub fn set_up(request: &Request, context: &Context) -> Result<SetUp, Failure> {
     }
     Told { accepted: missing.into_iter().map(|(title, _)| title).collect(), ..Told::default() }
         .write(context)?;
+    bucket::try_rights(&configured())?;
     for exposure in health::knowledge(&configured(), false)?.exposures {
         context.output.note(&escape::text(&exposure.text));
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use crate::app::context::{Context, ON_TRIAL, RepositoryChoice};
 use crate::app::disks;
 use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::{opening, rotation};
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Interrupt;
 use crate::health::picture::span;
@@ -72,6 +73,8 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
     } else if task.words[0] == "drill" && all.iter().any(|other| history.is_catching_up(other, context)) {
         // It would find the data too old.
         return postpone(&task, "a missed backup comes first", &history, context);
+    } else if task.words[0] == "drill" && is_behind(&choice, context) {
+        return postpone(&task, "this disk has had no backup since it was connected", &history, context);
     } else if is_on_battery(Path::new(POWER)) && !is_pressing(&task, &history, context)? {
         return postpone(&task, "this machine is on battery", &history, context);
     } else if let Some(why) = reason_to_wait(choice, context) {
@@ -85,6 +88,16 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
     }
     // `exec` returns only on failure.
     Err(SysError::at("run", &program, command.exec()).into())
+}
+
+/// Whether the repository's newest backups are on another disk than the one that is connected.
+fn is_behind(choice: &RepositoryChoice, context: &Context) -> bool {
+    let notes = || {
+        rotation::turns(context, choice).into_iter().filter(|at| at.replica.is_none()).map(|at| at.rotation)
+    };
+    notes().any(|all| all.disks.len() > 1)
+        && opening::in_use(context, choice).is_ok()
+        && notes().any(|all| all.newer().is_some())
 }
 
 /// Whether a task runs even on battery: it has waited for a day, would soon miss its objective, or is being tried by `setup`.

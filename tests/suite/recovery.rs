@@ -121,7 +121,7 @@ fn without_a_key_a_wiped_bucket_comes_back_but_a_thiefs_prune_is_not_called_undo
     locked.identity("stranger");
     locked.wipe();
     assert!(locked.ends(10, "snapshots").stderr.contains("`lifeboat recover`"));
-    assert!(locked.ends(0, "recover --apply --identity stranger").stderr.contains("without a key"));
+    assert!(locked.ends(12, "recover --apply --identity stranger").stderr.contains("without a key"));
     let clean = locked.moment();
     locked.ends(0, &format!("forget {old} --prune"));
     let left = locked.ends(12, &format!("recover --as-of {clean} --apply --identity stranger")).stdout;

@@ -395,10 +395,10 @@ fn the_key_of_setup_follows_its_repository_to_a_new_disk_and_to_a_new_address() 
         run.stdout
     };
     fs::remove_dir_all(machine.path("old")).unwrap();
-    assert!(machine.run(&["backup", "files"]).stderr.contains("`lifeboat init`"));
+    assert!(machine.run(&["backup", "files"]).stderr.contains("`lifeboat disk add`"));
     ok("init");
     ok("backup --all");
-    assert!(ok("status").contains("the kit's key no longer opens"));
+    ok("kit test --passphrase-file kit.pass");
     assert!(ok("snapshots --repo ./old").contains("files"));
 
     let file = machine.path(".config/lifeboat/lifeboat.toml");

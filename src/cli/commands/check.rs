@@ -10,7 +10,7 @@ use serde::Serialize;
 use crate::app::browsing::remember_damage;
 use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::{choosing, opening, replicas, wear};
+use crate::app::{choosing, opening, replicas, rotation, wear};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::commands::replica::status;
@@ -18,8 +18,10 @@ use crate::cli::values::{Subset, parse_subset};
 use crate::crypto::derive::random_bytes;
 use crate::health::kind::Kind;
 use crate::health::record::Figures;
+use crate::health::rotation::Turns;
 use crate::maintain::check::report::CheckReport;
 use crate::maintain::check::{self, CheckOptions, ReadData, check};
+use crate::maintain::replicas::catch_up;
 use crate::notifying::{self, Activity};
 use crate::oversight::alarms;
 use crate::oversight::logs;
@@ -242,6 +244,9 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     if !args.accept.is_empty() {
         repository.keyring().need_newest()?;
     }
+    // A disk that is carried away has no other copy to fall back on.
+    options.reads_all_disks |=
+        rotation::turns(context, &context.repository(None)?).iter().any(Turns::matters);
     let indexed = repository.load_index()?;
     let mut report = examine(context, &indexed, &options)?;
     if args.mend && !report.lacks_key {
@@ -256,6 +261,10 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     } else {
         None
     };
+    // The check has read the replicas as one, so it has not shown that a disk which was away lacks nothing.
+    let is_behind = context.global.as_of.is_none()
+        && report.failure() != Some(ErrorKind::Damage)
+        && !catch_up::fill_mirrors(client, context.interrupt_flag());
     let notes = replicas::warn(context, client, None);
     // Anything repaired during the check no longer counts as damage, but is still worth reporting.
     report.remarks.extend(notes.into_iter().filter(|_| context.output.json));
@@ -277,7 +286,7 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     }
     let compared = match comparison.as_ref().map_or(Outcome::Done, status::outcome) {
         Outcome::Done if !is_accepted => Outcome::Told(ErrorKind::Usage),
-        Outcome::Done if !away.is_empty() => Outcome::Told(ErrorKind::Degraded),
+        Outcome::Done if !away.is_empty() || is_behind => Outcome::Told(ErrorKind::Degraded),
         Outcome::Done if report.readings.coverage.overdue > 0 => Outcome::Told(ErrorKind::Objective),
         compared => compared,
     };
@@ -298,7 +307,13 @@ fn examine(
         now: context.clock.now(),
         is_past: context.global.as_of.is_some(),
     };
-    let wear = wear::waiting(context, &context.repository(None)?.url);
+    let mut wear = wear::waiting(context, &context.repository(None)?.url);
+    if !checking.is_past {
+        let repository = indexed.repository();
+        for disk in rotation::note_replicas(context, (repository.client(), repository.config()), |_| false) {
+            disk.suspects.iter().for_each(|key| wear.found(key, checking.now));
+        }
+    }
     let report = check(&checking, &CheckOptions { wear, ..options.clone() })?;
     progress.finish();
     Ok(report)
@@ -363,6 +378,8 @@ fn remember(
     // If this fails, `status` goes by what it has seen before, and says when that was.
     let _ = logs::learn(context, (repository, &choice.title()), None);
     let _ = wear::note(context, &choice.title(), &choice.url, report.known.mended.clone());
+    let is_damaged = report.failure() == Some(ErrorKind::Damage);
+    rotation::checked(context, (repository.client(), repository.config()), is_damaged, &report.known.mended);
     Ok(is_accepted)
 }
 

@@ -18,11 +18,13 @@ use crate::browse::reading::Reading;
 use crate::maintain::repair::lost_packs;
 use crate::maintain::replicas::catch_up;
 use crate::notifying::{self, Activity};
+use crate::oversight::rotation;
 use crate::remake;
 use crate::remake::copy::{Copier, CopyResult};
 use crate::remake::error::RemakeError;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::choose::Skipped;
 use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::repo::snapshot::choose::{SnapshotList, describe};
 use crate::repo::wal;
@@ -165,10 +167,17 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
         .iter()
         .for_each(|error| context.read_past(&format!("not copied: {}", escape::text(&chain(error)))));
     remember_met(context, &indexed);
-    let state = if args.dry_run { None } else { catch_up::finish(&client, interrupt) };
+    let state = if args.dry_run { None } else { catch_up::complete(&target, interrupt) };
     replicas::warn(context, &client, state.as_ref());
     if !args.dry_run && result.is_ok() {
-        locks::renew(context, &target, context.other_repository(&args.to, &args.other)?.windows)?;
+        let choice = context.other_repository(&args.to, &args.other)?;
+        if !rotation::written(context, (&choice, &target), state.as_ref(), None) {
+            context.skip(&Skipped {
+                text: "its disk and the kit may not be enough to restore this copy".into(),
+                kind: ErrorKind::Partial,
+            });
+        }
+        locks::renew(context, &target, choice.windows)?;
     }
     // Report even after a failure, because some copies may have completed.
     let document = Document {

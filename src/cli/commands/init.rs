@@ -17,6 +17,7 @@ use crate::base::role::Role;
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use crate::kit;
 use crate::maintain::lock::versions::is_ours;
+use crate::oversight::rotation;
 use crate::repo::config::ConfigError;
 use crate::repo::init;
 use crate::repo::open::Repository;
@@ -50,7 +51,8 @@ const KEYS: &str = ObjectKind::Slot.prefix();
 /// repository has one key slot for each recipient, each with all rights: give hosts keys with fewer rights by
 /// `lifeboat key add --role writer`. Copy the fingerprint that it prints into the configuration.
 ///
-/// At the address in a configuration of `setup`, as on a replaced disk, the recipient is this machine's key.
+/// At the address in a configuration of `setup`, the recipient is this machine's key. On a new disk there, it does what
+/// `lifeboat disk add` does, unless it is given a recipient or a passphrase.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat init --repo /backup/repo": "Ask for a passphrase, which gives all rights.",
@@ -206,25 +208,12 @@ fn not_empty(place: &str, name: &str, url: &str) -> Failure {
         .hint(format!("give the repository a separate directory, such as {below}"))
 }
 
-pub fn run(args: &Args, context: &Context) -> CommandResult {
-    let choice = context.repository(None)?;
-    context.question_settings();
-    let mut recipients = read_recipients(&args.recipient)?;
-    choice.urls().try_for_each(|url| check_empty(url, &choice, context))?;
-    // Under an empty mount point, the jobs would succeed on the wrong disk.
-    let is_away = directory_of(&choice.url).is_some_and(|dir| disks::is_away(context, &dir));
-    let own = context.key_of_setup(&choice.url).filter(|_| recipients.is_empty() && !is_away);
-    if let Some(file) = own {
-        recipients = read_recipients(&[recipient(file)?])?;
-    }
-    if args.passphrase || recipients.is_empty() || own.is_some() && choice.passphrase.is_some() {
-        let passphrase = match &choice.passphrase {
-            Some(source) if *source != PassphraseSource::Terminal => source.read("New passphrase: ")?,
-            _ => ask_new("New passphrase: ")?,
-        };
-        let recipient = SlotRecipient::passphrase(passphrase, WORK_FACTOR_DEFAULT);
-        recipients.push(recipient?);
-    }
+fn create(
+    args: &Args,
+    choice: &RepositoryChoice,
+    recipients: &[SlotRecipient],
+    context: &Context,
+) -> Result<Repository, Failure> {
     let label = slot_label(args.label.as_deref(), &process::host_name())?;
     let paths = context.local_paths()?;
     let model = match &args.like {
@@ -234,10 +223,10 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         }
         None => None,
     };
-    let client = store(context, &choice, Expect::Nothing)?;
+    let client = store(context, choice, Expect::Nothing)?;
     let model = model.as_ref().map(Repository::keyring);
     let (config, keyring) =
-        init::create(model, &client, &recipients, &label, context.clock.now(), &prompts())?;
+        init::create(model, &client, recipients, &label, context.clock.now(), &prompts())?;
     if !config.has_exclusive_create() {
         context.output.warn(&escape::lines(&format!(
             "warning: {} lets racing writers replace each other's objects; backups are safe there, but only \
@@ -259,6 +248,41 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     }
     let repository = Repository::from_parts(client, config, keyring, choice.fingerprint.as_deref(), paths)?;
     kit::look_for_key(context, repository.client());
+    rotation::equip(context, choice, &repository)?;
+    Ok(repository)
+}
+
+pub fn run(args: &Args, context: &Context) -> CommandResult {
+    let choice = context.repository(None)?;
+    context.question_settings();
+    let mut recipients = read_recipients(&args.recipient)?;
+    choice.urls().try_for_each(|url| check_empty(url, &choice, context))?;
+    // Under an empty mount point, the jobs would succeed on the wrong disk.
+    let is_away = directory_of(&choice.url).is_some_and(|dir| disks::is_away(context, &dir));
+    let own = context.key_of_setup(&choice.url).filter(|_| recipients.is_empty() && !is_away);
+    if let Some(file) = own {
+        recipients = read_recipients(&[recipient(file)?])?;
+    }
+    if args.passphrase || recipients.is_empty() || own.is_some() && choice.passphrase.is_some() {
+        let passphrase = match &choice.passphrase {
+            Some(source) if *source != PassphraseSource::Terminal => source.read("New passphrase: ")?,
+            _ => ask_new("New passphrase: ")?,
+        };
+        let recipient = SlotRecipient::passphrase(passphrase, WORK_FACTOR_DEFAULT);
+        recipients.push(recipient?);
+    }
+    // A repository of its own would lock the other disks out, and the kit too.
+    let is_plain =
+        own.is_some() && recipients.len() == 1 && args.like.is_none() && choice.replicas.is_empty();
+    let had_one = rotation::carried(context, &choice).is_ok();
+    let repository = if is_plain && had_one {
+        rotation::add_empty(context, &choice, None)?
+    } else {
+        create(args, &choice, &recipients, context)?
+    };
+    if had_one && !is_plain {
+        context.output.warning("this machine no longer accepts the repository that was here before; if their disks are to take turns, see `lifeboat man rotating-disks`");
+    }
     let fingerprint = repository.config().fingerprint();
     if context.output.json {
         let document = object! {
@@ -277,15 +301,19 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         // Prefer the repository's name: the URL of one replica would bypass the others.
         let next = choice.name.as_ref().unwrap_or(&choice.url);
         let next = match own {
+            Some(_) if is_plain && had_one => {
+                "Next: lifeboat backup --all; your kit opens this disk too\n".to_owned()
+            }
             Some(_) => {
                 "Next: lifeboat backup --all, and lifeboat kit create --output new-kit.tar\n".to_owned()
             }
             None => format!("Next: lifeboat backup PATH --repo {}\n", escape::shell(next)),
         };
         context.output.text(&format!(
-            "made a repository at {}\nid           {}\nfingerprint  {fingerprint}\nopens with   \
+            "{} repository at {}\nid           {}\nfingerprint  {fingerprint}\nopens with   \
              {}\n\nKeep the key or passphrase where it survives a disaster: without it, nothing can be \
              restored.\n{}",
+            if is_plain && had_one { "added this disk to the" } else { "made a" },
             escape::text(&repository.client().location()),
             repository.id(),
             escape::lines(&slots.join("\n             ")),

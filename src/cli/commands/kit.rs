@@ -6,6 +6,7 @@ use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::bootstrap;
+use crate::cli::commands::recover;
 use crate::kit::create::{self, Created};
 use crate::kit::gaps::Limit;
 use crate::kit::key::KeyArgs;
@@ -75,6 +76,10 @@ pub struct CreateArgs {
     #[arg(long)]
     pub print: bool,
 
+    /// Open the new kit in an empty environment, as `setup` does; exit status 3 if that fails
+    #[arg(long)]
+    pub test: bool,
+
     /// Add Lifeboat's program for another processor; later renewals keep it
     #[arg(long, value_name = "FILE")]
     pub program: Vec<PathBuf>,
@@ -99,6 +104,10 @@ pub struct OpenArgs {
     /// Replace existing files that differ
     #[arg(long)]
     pub force: bool,
+
+    /// First undo an attack on the bucket, as `lifeboat recover --apply` does
+    #[arg(long, conflicts_with_all = ["json", "as_of"])]
+    pub recover: bool,
 }
 
 #[derive(Clone, Debug, clap::Args)]
@@ -122,16 +131,17 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
     match command {
         Command::Create(args) => run_create(args, context),
         Command::Open(args) => {
-            let request =
-                request!(args => open::Request { dir, host, force, shares_file: args.key.file.clone() });
-            open::open(&request, context, bootstrap::show)
+            let request = request!(args => open::Request { dir, host, force, recover, shares_file: args.key.file.clone() });
+            open::open(&request, context, bootstrap::show, |choice, context| {
+                recover::run_on(&recover::Args { apply: true, ..recover::Args::default() }, choice, context)
+            })
         }
         Command::Test(args) => run_test(args, context),
     }
 }
 
 fn run_create(args: &CreateArgs, context: &Context) -> CommandResult {
-    let request = request!(args => create::Request { output, print, program, key });
+    let request = request!(args => create::Request { output, print, test, program, key });
     let Created { archive: path, page, risk, left_out, manifest } = create::create(&request, context)?;
     if context.output.json {
         let schema = "lifeboat.kit-create/1";

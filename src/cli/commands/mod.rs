@@ -15,6 +15,7 @@ pub mod copy;
 pub mod database;
 pub mod demo;
 pub mod diff;
+pub mod disk;
 pub mod drill;
 pub mod dump;
 pub mod find;

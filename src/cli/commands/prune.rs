@@ -16,6 +16,7 @@ use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::{CollectReport, Ending};
 use crate::maintain::collect::{self, CollectOptions, collect, foresee, log};
 use crate::maintain::repair::repair_index;
+use crate::maintain::replicas::catch_up;
 use crate::notifying::{self, Activity};
 use crate::repo::open::Repository;
 use crate::settings::model::JobSettings;
@@ -138,8 +139,14 @@ fn collected(
     let no_regroup =
         args.no_regroup || context.settings_of(&choice).is_some_and(|it| it.regroup == Some(false));
     let (activity, args) = (Activity::of_repository("prune", &choice), &Args { no_regroup, ..args.clone() });
-    let work =
-        |activity: &mut Activity| collect_in(context, &open()?.remembering(), args, &mut activity.figures);
+    let work = |activity: &mut Activity| {
+        let outcome = collect_in(context, &open()?.remembering(), args, &mut activity.figures)?;
+        if outcome == Outcome::Told(ErrorKind::Partial) {
+            activity.found =
+                "some packs were not repacked: the store is too full, or still bills them".into();
+        }
+        Ok(outcome)
+    };
     if args.dry_run { work(&mut activity.clone()) } else { notifying::reported(context, activity, work) }
 }
 
@@ -152,6 +159,9 @@ fn collect_in(
     let _lock = if args.dry_run { None } else { lock_epochs(repository)? };
     let progress = context.output.progress();
     let interrupt = context.interrupt()?;
+    if !args.dry_run {
+        catch_up::before_deleting(repository.client(), interrupt);
+    }
     let machine = process::host_name();
     let collecting = collect::Context {
         repository,

@@ -4,6 +4,7 @@ mod remains;
 mod show;
 
 use crate::app::context::{Context, RepositoryChoice};
+use crate::app::epochs::lock_epochs;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::app::stranger::Stranger;
 use crate::app::{browsing, locks, opening};
@@ -41,10 +42,10 @@ only undoes damage to the repository itself, in an S3 bucket with versioning";
 /// A thief's `forget` looks like your own, so every snapshot comes back whose data is still in the bucket. With
 /// --as-of, those stay forgotten that were forgotten until then.
 ///
-/// It needs the credentials of the bucket's owner, and a maintainer's or restorer's key. The exit status is 0
+/// It needs a maintainer's or restorer's key, and works best with the credentials of the bucket's owner. The exit status is 0
 /// if the result is whole, 1 if an object could not be written, 4 if something is lost for good, 6 if a replica
 /// is still behind, and 12 if the rest needs a key.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat recover": "What was deleted, overwritten, planted or forgotten? Changes nothing.",
     "lifeboat recover --apply": "Bring it all back in place. Nothing else may write to the repository meanwhile.",
@@ -78,6 +79,10 @@ pub struct Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let choice = context.repository(None).inspect_err(|_| context.output.note(OTHER_COMMANDS))?;
+    run_on(args, choice, context)
+}
+
+pub fn run_on(args: &Args, choice: RepositoryChoice, context: &Context) -> CommandResult {
     let (choice, as_of) = (RepositoryChoice { as_of: None, ..choice }, context.global.as_of);
     if args.keys && as_of.is_none() {
         return Err(Failure::usage(
@@ -141,7 +146,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         }
         (result, Some(why)) => {
             warn_of_key(context, why);
-            result.map_or(Ending::Planned, |_| Ending::Unproven { is_complete: plan.needs_no_key(as_of) })
+            result.map_or(Ending::Planned, |_| Ending::Unproven)
         }
         (None, None) => Ending::Planned,
     };
@@ -256,7 +261,7 @@ fn finish(
     let mut repository = stranger.open(client.clone())?;
     repository.keyring().need(Role::Maintainer, "bringing snapshots back")?;
     if !plan.revival.is_empty() {
-        let _only_writer = opening::lock_epochs(&repository)?;
+        let _only_writer = lock_epochs(&repository)?;
         plan.revival.sign(&repository, context.clock.now())?;
         repository = stranger.open(client.clone())?;
     }

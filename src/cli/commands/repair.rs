@@ -11,6 +11,7 @@ mod snapshots;
 use std::collections::BTreeSet;
 
 use crate::app::context::Context;
+use crate::app::epochs::lock_epochs;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::app::{opening, replicas, versions};
 use crate::base::error_kind::ErrorKind;
@@ -231,7 +232,7 @@ fn replace_epoch(args: &Args, context: &Context, repository: &Repository) -> Res
         return Err(Failure::new(ErrorKind::Damage, text).remedied_by(Remedy::RestartEpochs));
     }
     replicas::demand_all(repository.client())?;
-    let _lock = opening::lock_epochs(repository)?;
+    let _lock = lock_epochs(repository)?;
     restart::restart(repository, &process::host_name(), context.clock.now())?;
     context.output.warning(&format!(
         "a new record replaces {key}; if you ever removed a key, make sure that `lifeboat key list` does not \

@@ -37,7 +37,8 @@ pub enum Command {
     ///
     /// If too few replicas have an object, the others have either lost or deleted it. Only then is a key
     /// needed, a maintainer's: what snapshots need is copied back, and what `prune` has deleted is not.
-    /// The records of deleted snapshots are deleted here; their data is left for the next `prune`.
+    /// The records of deleted snapshots are deleted here; their data is left for the next `prune`, except on a
+    /// mirror in a directory.
     #[command(after_help = examples! {
         "lifeboat replica sync --repo main": "Bring every replica up to date.",
         "lifeboat replica sync offsite --repo main":
@@ -101,6 +102,7 @@ pub struct RemoveArgs {
 
 /// Runs the command, and sends notifications about the replicas.
 pub fn run(command: &Command, context: &Context) -> CommandResult {
+    context.expects_all_replicas.set(context.environment.get("LIFEBOAT_TASK").is_none());
     let (kind, is_deep) = match command {
         Command::Status(args) | Command::Verify(args) => ("replica", args.deep),
         Command::Sync(args) => ("replica-sync", args.deep),

@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use crate::app::context::Context;
+use crate::app::epochs::lock_epochs;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::app::{opening, replicas};
 use crate::base::error_kind::ErrorKind;
@@ -72,7 +73,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let ids: Vec<SnapshotId> = chosen.iter().map(|snapshot| snapshot.id).collect();
     decide(client, keyring, visibility.decisions.undo(DecisionKind::Forget, &ids), context.clock.now())?;
     if chosen.iter().any(|one| visibility.can_admit(one)) {
-        let _lock = opening::lock_epochs(&repository)?;
+        let _lock = lock_epochs(&repository)?;
         revoke::admit(&repository, &chosen, &process::host_name(), context.clock.now())?;
     }
     // Check again after storing the decision: only now is it known whether a prune got there first.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::backup::entries::OwnerNames;
 use crate::backup::error::BackupError;
 use crate::backup::options::BackupOptions;
+use crate::repo::config::disk::DiskId;
 use crate::sources::catalogue::Description;
 use crate::sys::file::create_private_dir;
 use crate::sys::lock::{Lock, LockError};
@@ -36,8 +37,8 @@ pub fn lock_job(state_dir: &Path, job: &str) -> Result<Option<Lock>, BackupError
 }
 
 /// The file that names the session of the job's running or interrupted backup.
-pub fn session_note(state_dir: &Path, job: &str) -> PathBuf {
-    state_dir.join("locks").join(format!("{job}.session"))
+pub fn session_note(state_dir: &Path, job: &str, disk: DiskId) -> PathBuf {
+    state_dir.join("locks").join(format!("{job}{}.session", disk.suffix()))
 }
 
 /// Merges this backup's owner names with the previous backup's, which copied lines may still use.

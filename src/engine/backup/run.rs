@@ -59,7 +59,7 @@ pub fn backup(
     let _lock = lock_job(&state_dir, &job)?;
     unpublished::publish(&repository, &options.host, started);
     let (mut session, indexed, gone) = repository.begin_backup(&options.host, started)?;
-    session.note_in(session_note(&state_dir, &job));
+    session.note_in(session_note(&state_dir, &job, indexed.repository().config().disk()));
     let notes = Notes::new(context.monitor);
     warn_of_damage(&notes, &indexed);
     let catalogue_path = catalogue::path_of(&state_dir, &job);

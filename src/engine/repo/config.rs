@@ -5,6 +5,7 @@
 //! little, because a malicious store can write a whole config of its own. It is trusted because every key
 //! slot contains the same public halves, which must match, and because the `Fingerprint` over them is pinned.
 
+pub mod disk;
 mod error;
 pub mod fingerprint;
 pub mod generations;

@@ -97,7 +97,7 @@ pub fn refuse_used(client: &Client) -> Result<(), ConfigError> {
 }
 
 /// Tests the store with a newly written slot; returns whether it supports exclusive create.
-fn try_store(client: &Client, slot: &Key) -> Result<bool, StoreError> {
+pub(super) fn try_store(client: &Client, slot: &Key) -> Result<bool, StoreError> {
     let unsound = |why: &str| StoreError::Unsupported { location: client.location(), why: why.into() };
     let body = client.get_bounded(slot, limits::SLOT_MAX_BYTES)?;
     if !client

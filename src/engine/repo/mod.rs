@@ -12,6 +12,7 @@ pub mod objects;
 pub mod open;
 pub mod read;
 pub mod remedy;
+pub mod rotation;
 pub mod snapshot;
 pub mod tree;
 pub mod validity;

@@ -121,7 +121,7 @@ impl Repository {
             let pinned = Known::of(&paths.state, &client.location()).pin(&config.fingerprint());
             pinned.unwrap_or_else(|error| warn_of_state(&paths, &error));
         } else {
-            adopt_early_history(&history_dir(&paths.state, config.public.id, &client.location()));
+            adopt_early_history(&history_dir(&paths.state, &config, &client.location()));
         }
         Ok(Self { client, config, keyring, paths })
     }
@@ -185,12 +185,31 @@ impl Repository {
 
     pub fn cache_dir(&self) -> PathBuf {
         let place = Known::of(&self.paths.state, &self.client.location());
-        self.paths.cache.join(format!("{}-{}", self.id(), place.short()))
+        self.paths.cache.join(format!("{}-{}{}", self.id(), place.short(), self.config.disk().suffix()))
     }
 
     /// Where this machine records the latest repository state it has seen, to detect rollbacks.
     pub fn history_dir(&self) -> PathBuf {
-        history_dir(&self.paths.state, self.id(), &self.client.location())
+        history_dir(&self.paths.state, &self.config, &self.client.location())
+    }
+
+    /// The [`Self::history_dir`] of each other disk that has been at this address.
+    pub fn other_histories(&self) -> Vec<PathBuf> {
+        let start = format!("history-{}", Known::of(&self.paths.state, &self.client.location()).short());
+        let entries = std::fs::read_dir(self.state_dir()).into_iter().flatten().flatten();
+        let here = entries.filter(|entry| entry.file_name().as_encoded_bytes().starts_with(start.as_bytes()));
+        here.map(|entry| entry.path()).filter(|dir| *dir != self.history_dir()).collect()
+    }
+
+    /// Fails if this machine has seen newer keys at this address: whoever has stolen the old ones could read new data.
+    pub fn check_generation(&self) -> Result<(), PinError> {
+        let known = Known::of(&self.paths.state, &self.client.location());
+        let found = self.config.public.generations.len() as u32;
+        // The keys may have been rotated since the config was read.
+        known.check_generation(self.id(), found).or_else(|error| match generations::newest(&self.client) {
+            Ok(Some(newest)) => known.check_generation(self.id(), newest),
+            _ => Err(error),
+        })
     }
 
     /// This machine's [`Machine::identity`].
@@ -248,11 +267,15 @@ impl Repository {
     }
 }
 
-/// Like [`Repository::history_dir`]. History is kept per location, because an older copy of the repository
+/// Like [`Repository::history_dir`]. History is kept per location and disk, because an older copy of the repository
 /// elsewhere has the same id and must not be mistaken for a rollback attack.
-pub fn history_dir(state: &Path, id: RepositoryId, location: &str) -> PathBuf {
+pub fn history_dir(state: &Path, config: &Config, location: &str) -> PathBuf {
     let place = Known::of(state, location);
-    state.join(id.to_string()).join(format!("history-{}", place.short()))
+    state.join(config.public.id.to_string()).join(format!(
+        "history-{}{}",
+        place.short(),
+        config.disk().suffix()
+    ))
 }
 
 /// The first release kept the hosts' newest snapshots one directory higher, for all locations alike. They go

@@ -70,6 +70,17 @@ pub struct AccessKey {
 }
 
 impl Place {
+    /// What its store will call itself.
+    pub fn location(&self) -> String {
+        match self {
+            Place::Directory(path) => {
+                std::path::absolute(path).as_ref().unwrap_or(path).to_string_lossy().into_owned()
+            }
+            Place::S3(options) => options.location(),
+            Place::Ssh(address) => address.location(),
+        }
+    }
+
     /// The key by which this process opens the place, if it needs one. `client` waits for the answer.
     pub fn access_key(self, tuning: &Tuning, client: &Client) -> Result<Option<AccessKey>, StoreError> {
         let options = match self {

@@ -10,6 +10,8 @@ pub struct FreeSpace {
     /// The device number of the file system.
     pub device: u64,
     pub bytes: u64,
+    /// 0 if the file system does not tell, as some mounts of FUSE.
+    pub total_bytes: u64,
     /// What the smallest file takes.
     pub block_bytes: u64,
     /// Free inodes; none if the file system creates them as needed.
@@ -24,6 +26,7 @@ pub fn free(path: &Path) -> SysResult<FreeSpace> {
     Ok(FreeSpace {
         device,
         bytes: found.f_bavail.saturating_mul(found.f_frsize),
+        total_bytes: found.f_blocks.saturating_mul(found.f_frsize),
         block_bytes: found.f_frsize,
         inodes: (found.f_files > 0).then_some(found.f_favail),
     })

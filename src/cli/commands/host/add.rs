@@ -6,6 +6,7 @@ use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure};
 use crate::app::joining::Invitation;
 use crate::app::new_keys::{read_recipients, slot_label};
+use crate::app::rotation;
 use crate::app::{host_key, opening, replicas};
 use crate::base::role::Role;
 use crate::cli::commands::host::{AddArgs, login};
@@ -48,6 +49,9 @@ pub fn run(args: &AddArgs, context: &Context) -> CommandResult {
         atomic_write(&file, invitation.text().as_bytes())?;
     }
     let (slot, is_new) = repeat::ensure(&repository, &recipient, &new, &opening::prompts())?;
+    if is_new {
+        rotation::keys_changed(context, &repository);
+    }
     health::learn_or_warn(context, &repository, &choice.title());
     let (schema, slot) = ("lifeboat.host-add/1", slot.to_string());
     let changed = is_new || is_file_new;

@@ -3,10 +3,12 @@
 use serde::Serialize;
 
 use crate::app::context::Context;
+use crate::app::epochs::lock_epochs;
 use crate::app::exit::{CommandResult, Failure};
 use crate::app::new_keys::{NewPassphraseArgs, read_recipients, slot_label};
 use crate::app::opening::{self, Credentials, open_with, prompts, store};
 use crate::app::replicas;
+use crate::app::rotation;
 use crate::app::secrets::PassphraseSource;
 use crate::base::role::Role;
 use crate::cli::commands::key::{AddArgs, PasswdArgs, RemoveArgs};
@@ -19,6 +21,7 @@ use crate::repo::keys::certificate::ANY_HOST;
 use crate::repo::keys::revoke::revoke;
 use crate::repo::keys::rotate;
 use crate::repo::keys::slots::{NewSlot, change_recipient, check_removable, find_slot, remove_slot, repeat};
+use crate::repo::open::Repository;
 use crate::repo::open::check_fingerprint;
 use crate::repo::open::stores::Expect;
 use crate::repo::snapshot::listing;
@@ -77,7 +80,7 @@ pub fn add(args: &AddArgs, context: &Context) -> CommandResult {
         };
         slots.iter().map(line).collect()
     })?;
-    Ok(replicas::ended(context, repository.client()))
+    ended(context, &repository)
 }
 
 /// `lifeboat key remove`: looks up all the slots first, then revokes their keys and removes them.
@@ -96,7 +99,7 @@ pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
     if !args.not_stolen {
         let listed = || listing::list_all(client, keyring).map_err(Failure::from);
         keys = early::signing_keys(&repository, &names, listed)?;
-        let _lock = opening::lock_epochs(&repository)?;
+        let _lock = lock_epochs(&repository)?;
         for (host, mark) in members::adopt_marks(&repository, &keys.known, context.clock.now())? {
             if mark.deed == Deed::Retire || mark.until > Some(context.clock.now()) {
                 let name = escape::shell(&mark.job.map_or(host.clone(), |job| format!("{host}/{job}")));
@@ -137,7 +140,7 @@ pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
         },
     )?;
     // An unreachable replica may still have the slot.
-    Ok(replicas::ended(context, client))
+    ended(context, &repository)
 }
 
 /// Warns about each kit that a change of keys has affected.
@@ -164,6 +167,8 @@ pub fn rotate(context: &Context) -> CommandResult {
     let (client, keyring) = (repository.client(), repository.keyring());
     let revoked = epoch_store::newest(client, keyring)?.epoch.revoked.into_iter().collect();
     let rotated = rotate::rotate(client, repository.config(), keyring, &revoked)?;
+    // This notes the new generation, so that no older copy of the store takes a backup.
+    let _ = repository.with_newest_keys().map(|renewed| renewed.check_generation());
     let (generation, slots) = (rotated.generation, &rotated.slots);
     context.output.report(&object! { schema: "lifeboat.key-rotate/1", generation, slots }, || {
         let count = format::counted(slots.len() as u64, "key slot has", "key slots have");
@@ -173,7 +178,7 @@ pub fn rotate(context: &Context) -> CommandResult {
              what was stored before.\nExported keys do not open new data: lifeboat key export\n"
         )
     })?;
-    Ok(replicas::ended(context, client))
+    ended(context, &repository)
 }
 
 /// `lifeboat key passwd`: replaces the old passphrase's slot with a slot for the new passphrase.
@@ -205,5 +210,11 @@ pub fn passwd(args: &PasswdArgs, context: &Context) -> CommandResult {
             format!("changed the passphrase: {new} replaces {old}\n")
         })?;
     // The old passphrase still opens a replica that could not be reached.
+    ended(context, &repository)
+}
+
+/// Names the disks and replicas that have missed the change.
+fn ended(context: &Context, repository: &Repository) -> CommandResult {
+    rotation::keys_changed(context, repository);
     Ok(replicas::ended(context, repository.client()))
 }

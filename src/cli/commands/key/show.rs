@@ -217,7 +217,7 @@ pub fn trust(args: &TrustArgs, context: &Context) -> CommandResult {
     let previous = known.pinned()?;
     known.pin(&found)?;
     // Accepting the repository includes accepting its present state.
-    epoch_store::forget_seen(&history_dir(&paths.state, config.public.id, &location))?;
+    epoch_store::forget_seen(&history_dir(&paths.state, &config, &location))?;
     let (schema, fingerprint) = ("lifeboat.key-trust/1", found.to_hex());
     context.output.report(&object! { schema, location: &location, fingerprint, previous }, || {
         format!("this machine now trusts {found} at {}\n", escape::text(&location))

@@ -32,9 +32,7 @@ pub enum Ending {
     /// The objects are back, and what follows has failed.
     Stopped(Failure),
     /// There is no key to look with.
-    Unproven {
-        is_complete: bool,
-    },
+    Unproven,
     Proven {
         proof: Box<Proof>,
         is_behind: bool,
@@ -78,10 +76,10 @@ impl Report<'_> {
 
     pub fn failure(&self) -> Option<ErrorKind> {
         match &self.ending {
-            Ending::Planned | Ending::Unproven { is_complete: true } => None,
+            Ending::Planned => None,
             Ending::Failed => Some(ErrorKind::Failed),
             Ending::Stopped(failure) => Some(failure.kind()),
-            Ending::Unproven { is_complete: false } => Some(ErrorKind::Key),
+            Ending::Unproven => Some(ErrorKind::Key),
             Ending::Proven { proof, .. } if !proof.holds() || self.has_lost(proof) => {
                 Some(proof.report.failure().unwrap_or(ErrorKind::Damage))
             }
@@ -294,11 +292,10 @@ impl Report<'_> {
             Ending::Failed | Ending::Stopped(_) => {
                 format!("the recovery is not complete; to go on: {again}\n")
             }
-            Ending::Unproven { is_complete: true } => {
-                "the objects are back; `lifeboat check` opens the result\n".into()
-            }
-            Ending::Unproven { is_complete: false } => {
-                format!("the recovery is not complete; with a maintainer's or restorer's key: {again}\n")
+            Ending::Unproven => {
+                format!(
+                    "the objects are back, but the recovery is not complete or proved; with a maintainer's or restorer's key: {again}\n"
+                )
             }
             Ending::Proven { proof, is_behind } => self.describe_proof(proof, *is_behind, shown),
         }

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use crate::app::context::{Context, RepositoryChoice};
 use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::{disks, rotation};
 use crate::app::{opening, replicas};
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::monitor::Event;
@@ -13,14 +14,18 @@ use crate::base::role::Role;
 use crate::cli::commands::replica::{SyncArgs, status};
 use crate::health::record::{Figures, Replica};
 use crate::maintain::needs;
+use crate::maintain::replicas::catch_up;
 use crate::maintain::replicas::heal::{Healed, heal};
+use crate::oversight::rotation::expect_mounted;
 use crate::repo::census::clearance::Clearance;
 use crate::repo::keys::slots::removal;
 use crate::repo::objects::spare;
 use crate::repo::open::stores::Expect;
+use crate::repo::open::stores::load_config;
 use crate::store::client::Client;
 use crate::store::key::Key;
 use crate::store::replicas::compare::{Compared, Depth};
+use crate::store::replicas::status::ReplicaState;
 use crate::store::replicas::{DEEP_ADVICE, FillContext, Filled};
 use crate::text::{escape, format};
 
@@ -66,6 +71,9 @@ pub(super) fn run_with(
         return Err(Failure::usage(format!("there is no replica `{unknown}`"))
             .hint(format!("there are: {}", names.join(", "))));
     }
+    for spec in choice.replicas.iter().filter(|spec| args.names.contains(&spec.name)) {
+        expect_mounted(context, &spec.url)?;
+    }
     let client = opening::store(context, choice, Expect::RepositoryToFill(&args.names))?;
     // Replay key slot removals first, so that the sync cannot copy removed slots back.
     for slot in removal::repeat(&client)? {
@@ -74,6 +82,7 @@ pub(super) fn run_with(
             escape::text(&slot)
         ));
     }
+    client.with_replicas(|set| set.leave_out_small_mirrors());
     let mut synced = sync(args, context, &client)?;
     let healed = if args.deep {
         let repository = opening::repository(context, None, Role::Restorer)?;
@@ -100,13 +109,27 @@ pub(super) fn run_with(
             one.deleted_objects += before.deleted_objects;
         }
     }
-    if args.names.is_empty() {
-        let replica = |one: &Synced| Replica {
+    if let Ok(config) = load_config(&client) {
+        disks::remember(context, choice);
+        rotation::note_replicas(context, (&client, &config), |name| {
+            synced.iter().any(|one| one.name == name && one.is_complete)
+        });
+    }
+    let replica = |state: &ReplicaState| match synced.iter().find(|one| one.name == state.name) {
+        Some(one) => Replica {
             name: one.name.clone(),
             is_up: one.failures.is_empty(),
             missing_objects: one.left_objects,
-        };
-        figures.replicas = Some(synced.iter().map(replica).collect());
+        },
+        None => Replica::from(state),
+    };
+    // Of replicas that were not named, nothing new is known, unless one alone is required and so has all that counts.
+    let state = replicas::set_of(&client)?.state();
+    let is_known = |one: &ReplicaState| {
+        args.names.contains(&one.name) || state.write_quorum == 1 && one.role == "required"
+    };
+    if args.names.is_empty() || state.replicas.iter().all(is_known) {
+        figures.replicas = Some(state.replicas.iter().map(replica).collect());
     }
     if context.output.json {
         document(&synced, &healed)?;
@@ -144,14 +167,37 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
             .output
             .warning("data that may have been deleted is not copied; see `lifeboat replica status`");
     }
-    let delete =
-        |at: &usize| Some(delete_records(context, client, clearance.as_ref()?, &compared.replicas[*at]));
-    let deleted: Vec<u64> = which.iter().map(|at| delete(at).unwrap_or(0)).collect();
+    // A disk that has been away gets the newer data before it loses the older, as far as there is room for both.
+    let is_mirror = |at: &&usize| members[**at].is_disk_mirror();
+    let garbage: BTreeSet<String> =
+        which.iter().filter(is_mirror).flat_map(|at| compared.replicas[*at].garbage.clone()).collect();
+    let mut early = Vec::new();
     let interrupt = context.interrupt()?;
     let progress = context.output.progress();
     progress.event(Event::Stage("copying"));
     let filling = FillContext { vouching: spare::VOUCHING, monitor: &*progress, interrupt, until: None };
-    let filled = client.with_replicas(|set| set.sync(&which, &also, &filling));
+    if let Some(clearance) = clearance.as_ref().filter(|_| !garbage.is_empty()) {
+        early = client.with_replicas(|set| set.sync(&which, &also, &filling)).unwrap_or_default();
+        if interrupt.is_set() {
+            return Err(Failure::new(ErrorKind::Interrupted, "interrupted; run this again"));
+        }
+        catch_up::clear_mirrors(
+            client,
+            (clearance, &garbage),
+            &|one| args.names.is_empty() || args.names.contains(&one.spec.name),
+            interrupt,
+        )?;
+    }
+    let delete =
+        |at: &usize| Some(delete_records(context, client, clearance.as_ref()?, &compared.replicas[*at]));
+    let deleted: Vec<u64> = which.iter().map(|at| delete(at).unwrap_or(0)).collect();
+    let mut filled = client.with_replicas(|set| set.sync(&which, &also, &filling));
+    for (one, early) in filled.iter_mut().flatten().zip(early) {
+        one.copied_objects += early.copied_objects;
+        one.copied_bytes += early.copied_bytes;
+        one.uncompared_objects += early.uncompared_objects;
+        one.deleted_objects += early.deleted_objects;
+    }
     progress.finish();
     let synced = |((at, deleted), filled): ((usize, u64), Filled)| Synced {
         name: members[at].spec.name.clone(),

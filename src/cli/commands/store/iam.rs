@@ -65,7 +65,12 @@ impl Bucket<'_> {
             statements
                 .extend([self.allow("Add", actions(Act::Create), &all), self.allow("Use", &others, &all)]);
             for (name, act) in [("NeverAdd", Act::Create), ("NeverDelete", Act::Delete)] {
-                let keys = closed(&grants, act);
+                // On MinIO, that would keep `lock sweep` from the versions of removed keys too.
+                let keys = if (self.maker, act) == (Maker::Minio, Act::Delete) {
+                    Vec::new()
+                } else {
+                    closed(&grants, act)
+                };
                 statements
                     .extend((!keys.is_empty()).then(|| self.on_objects(name, "Deny", actions(act), &keys)));
             }

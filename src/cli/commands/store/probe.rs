@@ -68,7 +68,12 @@ pub fn run(args: &ProbeArgs, context: &Context) -> CommandResult {
 }
 
 fn look(url: &str, context: &Context) -> Result<Probed, Failure> {
-    let failed = |error: StoreError| Failure::from(&error).context("trying the store");
+    let failed = |error: StoreError| match (Failure::from(&error).context("trying the store"), error) {
+        (failure, StoreError::Denied { .. }) => {
+            failure.hint("a writer's rights are too few for this; `lifeboat setup` tries those")
+        }
+        (failure, _) => failure,
+    };
     let tuning = context.tuning(None);
     let client = store::open(url, false, &tuning).and_then(Client::new).map_err(failed)?;
     let findings = probe::probe(&client).map_err(failed)?;

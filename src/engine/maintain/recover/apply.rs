@@ -118,7 +118,13 @@ impl Plan {
             return Ok(Done::Nothing);
         }
         let bytes = body.len() as u64;
-        place.client.put(stack.key(), body)?;
+        match place.client.put(stack.key(), body.clone()) {
+            // A role's policy allows only conditional writes, which succeed above a marker.
+            Err(StoreError::Denied { .. }) if stack.versions[0].is_marker => {
+                place.client.create_alone(stack.key(), body)?
+            }
+            written => written?,
+        }
         Ok(Done::Rewritten(bytes))
     }
 

@@ -195,15 +195,6 @@ impl Plan {
     pub fn is_empty(&self) -> bool {
         self.revival.is_empty() && (0..self.history.places.len()).all(|at| self.steps(at).next().is_none())
     }
-
-    /// Whether bringing objects back is all that it takes, so far as one can tell without a key: no record of a
-    /// `forget` or `prune` is newer than `as_of`.
-    pub fn needs_no_key(&self, as_of: Option<Timestamp>) -> bool {
-        let is_record =
-            |stack: &&Stack| [ObjectKind::Epoch, ObjectKind::Decision].contains(&stack.key().kind());
-        let mut records = self.history.stacks().filter(is_record).filter(|stack| stack.sound.is_some());
-        records.all(|stack| as_of.is_some_and(|time| stack.created() <= time))
-    }
 }
 
 /// Decides which hidden objects come back.

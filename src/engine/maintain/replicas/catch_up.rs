@@ -1,15 +1,27 @@
 //! Passes on the writes that replicas have missed, at the end of a command that wrote.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::base::error_kind::chain;
 use crate::base::monitor::{Interrupt, Silent};
+use crate::base::role::Role;
+use crate::maintain::collect::error::CollectError;
+use crate::maintain::needs;
+use crate::repo::census::clearance::Clearance;
+use crate::repo::census::kept::Need;
+use crate::repo::keys::slots::removal;
 use crate::repo::objects::spare;
+use crate::repo::open::Repository;
 use crate::store::client::Client;
-use crate::store::replicas::FillContext;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::replicas::breaker::State;
 use crate::store::replicas::status::SetState;
+use crate::store::replicas::{FillContext, Member};
 
 /// How long to wait for background work at the end of a command.
 const SETTLE_LIMIT: Duration = Duration::from_secs(10);
@@ -18,11 +30,99 @@ const SETTLE_LIMIT: Duration = Duration::from_secs(10);
 const COMMIT_GRACE: Duration = Duration::from_secs(2);
 /// How long a backup may spend on writes that replicas have missed.
 const DRAIN_LIMIT: Duration = Duration::from_secs(300);
+/// The same for a disk that has been away. Nobody may carry it off half filled, and it has weeks to make up for.
+const LEVEL_LIMIT: Duration = Duration::from_secs(4 * 3600);
 
-/// Brings replicas up to date after a backup, within a time limit, and returns their state.
-pub fn finish(client: &Client, interrupt: &Interrupt) -> Option<SetState> {
-    let set = client.store().replicas()?.set();
+/// Like [`finish`], but goes by what the disks among the replicas hold, so that each that is called up to date restores alone.
+pub fn complete(repository: &Repository, interrupt: &Interrupt) -> Option<SetState> {
+    let client = repository.client();
+    client.store().replicas()?;
     within(client, interrupt, SETTLE_LIMIT, DRAIN_LIMIT);
+    // A replica that was away may still have a removed slot, which must not spread. `replica sync` reports a failure.
+    let _ = removal::repeat(client);
+    let left_over = level(client, |_| true, interrupt);
+    if left_over.iter().any(|key| needs::may_matter(key)) && repository.keyring().role() >= Role::Maintainer {
+        match judge_and_clear(repository, &left_over, interrupt) {
+            // There may be room now for what did not fit.
+            Ok(()) => drop(level(client, |_| true, interrupt)),
+            Err(error) => repository
+                .listener()
+                .warn(&format!("a mirror keeps what was pruned while it was away: {}", chain(&error))),
+        }
+    }
+    state(client)
+}
+
+/// To be called before anything is forgotten or deleted. Fills the mirrors on disks, and leaves out one that still lacks data.
+pub fn before_deleting(client: &Client, interrupt: &Interrupt) {
+    fill_mirrors(client, interrupt);
+    let members = client.store().replicas().into_iter().flat_map(|replicas| replicas.set().members());
+    for mirror in members.filter(|one| one.is_disk_mirror() && one.store().is_some()) {
+        if mirror.lacks_data.load(Ordering::Relaxed) {
+            mirror.exclude(
+                "it lacks newer data, so it keeps its older snapshots; run `lifeboat replica sync`".into(),
+            );
+        }
+    }
+}
+
+/// Copies to the mirrors on disks what they lack. Returns false if one still lacks anything.
+pub fn fill_mirrors(client: &Client, interrupt: &Interrupt) -> bool {
+    level(client, |one| !one.is_required(), interrupt);
+    let mut members = client.store().replicas().into_iter().flat_map(|replicas| replicas.set().members());
+    members.all(|one| one.lacking.load(Ordering::Relaxed) == 0)
+}
+
+/// Copies to the `wanted` disks among the replicas what they lack. Returns what only mirrors have.
+fn level(client: &Client, wanted: fn(&Member) -> bool, interrupt: &Interrupt) -> BTreeSet<String> {
+    let until = Some(Instant::now() + LEVEL_LIMIT);
+    let filling = FillContext { vouching: spare::VOUCHING, monitor: &Silent, interrupt, until };
+    client.ask_replicas(|set| set.level(wanted, &filling)).unwrap_or_default()
+}
+
+fn judge_and_clear(
+    repository: &Repository,
+    keys: &BTreeSet<String>,
+    interrupt: &Interrupt,
+) -> Result<(), CollectError> {
+    let needs = needs::judge_now(repository, keys, interrupt)?;
+    let Some(clearance) = &needs.clearance else { return Ok(()) };
+    Ok(clear_mirrors(repository.client(), (clearance, &needs.with(Need::Garbage)), &|_| true, interrupt)?)
+}
+
+/// Deletes `garbage` from the `wanted` mirrors on disks alone. A running backup may be about to store some of it on the others, so the
+/// mirrors have to be filled afterwards.
+pub fn clear_mirrors(
+    client: &Client,
+    (clearance, garbage): (&Clearance, &BTreeSet<String>),
+    wanted: &dyn Fn(&Member) -> bool,
+    interrupt: &Interrupt,
+) -> Result<(), StoreError> {
+    let Some(replicas) = client.store().replicas() else { return Ok(()) };
+    let garbage = garbage.iter().flat_map(Key::new);
+    // A snapshot goes before its data, and before the decision that hides it.
+    let (snapshots, rest): (Vec<Key>, Vec<Key>) = garbage.partition(|key| key.kind() == ObjectKind::Snapshot);
+    for mirror in replicas
+        .set()
+        .members()
+        .iter()
+        .filter(|one| one.is_disk_mirror() && wanted(one))
+        .filter_map(|one| one.store())
+    {
+        let mirror = Client::new(mirror)?.with_interrupt(interrupt);
+        clearance.delete(&mirror, &snapshots).and_then(|()| clearance.delete(&mirror, &rest))?;
+    }
+    Ok(())
+}
+
+/// Brings replicas up to date by their queues, within a time limit, and returns their state.
+pub fn finish(client: &Client, interrupt: &Interrupt) -> Option<SetState> {
+    within(client, interrupt, SETTLE_LIMIT, DRAIN_LIMIT);
+    state(client)
+}
+
+fn state(client: &Client) -> Option<SetState> {
+    let set = client.store().replicas()?.set();
     client.with_replicas(|set| set.count_thin_snapshots());
     if set.state().thin_snapshots > 0 {
         thread::sleep(COMMIT_GRACE);

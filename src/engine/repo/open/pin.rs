@@ -1,4 +1,4 @@
-//! This machine's record of a repository: its fingerprint, and the slot that opened it.
+//! This machine's record of a repository: its fingerprint, its newest keys, and the slot that opened it.
 //!
 //! The record is keyed by location, not by repository id, because an attacker who replaces a whole repository
 //! also replaces its id. Symbolic links in the location are not resolved, because an attacker could put a
@@ -9,10 +9,12 @@ use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::repo::config::{ConfigError, Fingerprint};
+use crate::repo::config::{ConfigError, Fingerprint, RepositoryId};
 use crate::repo::keys::slots::name::SlotName;
 use crate::sys::error::SysError;
-use crate::sys::file::{atomic_write, create_private_dir, read_bounded};
+use crate::sys::file::{
+    atomic_write, create_private_dir, read_bounded, read_json, remove_if_present, write_json,
+};
 
 const FILE_MAX_BYTES: u64 = 4096;
 
@@ -25,6 +27,11 @@ pub enum PinError {
          somebody may have put another repository in its place; nothing was read or written"
     )]
     Other { location: String, found: Fingerprint, pinned: String },
+    #[error(
+        "this machine has seen generation {known} of the keys at {location}, and the store now shows {found}: somebody put \
+         an older state back; if that was you, run `lifeboat key trust` with the repository's fingerprint, and rotate again"
+    )]
+    OlderKeys { location: String, known: u32, found: u32 },
     #[error("{} should hold the fingerprint of the repository at {location}, but does not", .path.display())]
     Damaged { location: String, path: PathBuf },
     #[error("this machine cannot keep or compare the fingerprint of the repository at {location}")]
@@ -35,6 +42,7 @@ impl PinError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             PinError::Other { .. } | PinError::Damaged { .. } => ErrorKind::Key,
+            PinError::OlderKeys { .. } => ErrorKind::Damage,
             PinError::Local { source, .. } => source.kind(),
         }
     }
@@ -87,8 +95,28 @@ impl Known {
 
     pub fn pin(&self, fingerprint: &Fingerprint) -> Result<(), PinError> {
         create_private_dir(&self.directory)
+            .and_then(|()| remove_if_present(&self.file("generation")))
             .and_then(|()| atomic_write(&self.path(), format!("{}\n", fingerprint.to_hex()).as_bytes()))
             .map_err(|source| PinError::Local { location: self.location.clone(), source })
+    }
+
+    /// Fails if `found` is below the highest generation of keys that the repository `id` has shown here; else notes it.
+    pub fn check_generation(&self, id: RepositoryId, found: u32) -> Result<(), PinError> {
+        let noted: Option<(RepositoryId, u32)> = read_json(&self.file("generation"), FILE_MAX_BYTES);
+        let known = noted.filter(|noted| noted.0 == id).map_or(1, |noted| noted.1);
+        if found < known {
+            return Err(PinError::OlderKeys { location: self.location.clone(), known, found });
+        }
+        if found > known {
+            // Backups work without a state directory, and report that they have none.
+            let _ = write_json(&self.file("generation"), &(id, found));
+        }
+        Ok(())
+    }
+
+    /// The file for what else this machine knows about the location.
+    pub fn file(&self, topic: &str) -> PathBuf {
+        self.directory.join(format!("{}.{topic}", self.place))
     }
 
     pub fn slot(&self, role: Role) -> Option<String> {
@@ -118,7 +146,7 @@ impl Known {
     }
 
     fn slot_path(&self, role: Role) -> PathBuf {
-        self.directory.join(format!("{}.{role}", self.place))
+        self.file(role.as_str())
     }
 }
 

@@ -44,7 +44,7 @@ pub fn beside_config(client: &Client, state: &Path, role: Role) {
 
 /// Starts what is read right after the key is opened.
 pub fn beside_key(client: &Client, state: &Path, config: &Config, purpose: Purpose) {
-    let heads = remembered::all(&history_dir(state, config.public.id, &client.location()));
+    let heads = remembered::all(&history_dir(state, config, &client.location()));
     let heads = heads.iter().filter_map(|(host, head)| Key::new(snapshot_key(host, &head.id)).ok());
     heads.take(HEADS_MAX).for_each(|key| client.prefetch(Read::Stat(key)));
     let damage = damage::directory();

@@ -166,7 +166,10 @@ fn queue_dir(url: &str, local: &LocalPaths) -> Option<PathBuf> {
 
 /// Excludes replicas that do not respond or do not hold this repository. Those in `welcome` may be empty.
 fn meet(client: &Client, welcome: &[String]) {
-    let identity = |body: &Bytes| Some(Config::decode(body, CONFIG_KEY).ok()?.public.id.to_string());
+    // Disks that take turns have histories of their own, which must not mix on a replica.
+    let identity = |body: &Bytes| {
+        Config::decode(body, CONFIG_KEY).ok().map(|it| format!("{}{}", it.public.id, it.disk().suffix()))
+    };
     let token = Token { key: config_key(), max_bytes: limits::CONFIG_MAX_BYTES, identity };
     let (unproven, usual) = client.with_replicas(|set| set.meet(&token, welcome)).unwrap_or_default();
     for member in unproven {
@@ -174,7 +177,9 @@ fn meet(client: &Client, welcome: &[String]) {
         member.exclude(match recognise(client, &*store) {
             Ok(Site::Foreign(program)) => format!("it holds a repository of {program}"),
             Ok(Site::Occupied) => "its file `config` is not lifeboat's".into(),
-            Ok(Site::Repository(id)) if usual.as_ref().is_some_and(|usual| *usual != id.to_string()) => {
+            Ok(Site::Repository(id))
+                if usual.as_ref().is_some_and(|usual| !usual.starts_with(&id.to_string())) =>
+            {
                 format!("it holds another repository, {id}")
             }
             // A bucket that does not exist is made when it is filled.

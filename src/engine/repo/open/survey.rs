@@ -129,6 +129,7 @@ impl Repository {
     }
 
     fn begin(self, host: &str, now: Timestamp, lists_packs: bool) -> Result<Begun, OpenError> {
+        self.check_generation()?;
         let mut before = None;
         loop {
             let (session, indexed, bad) = self.clone().try_session(host, now, lists_packs)?;

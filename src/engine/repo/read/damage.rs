@@ -75,7 +75,7 @@ pub(in crate::repo) fn directory() -> String {
 }
 
 fn file(repository: &Repository) -> PathBuf {
-    repository.state_dir().join("damage.json")
+    repository.state_dir().join(format!("damage{}.json", repository.config().disk().suffix()))
 }
 
 /// The known damage of `repository`. Unreadable records are ignored, because backups must continue.

@@ -103,6 +103,9 @@ impl Chain {
         };
         // A number that a collection has seen must not come again, or its loss would pass for a deletion.
         let seen = records.and_then(|records| records.heads?.highest(&host));
+        // Copies from disks that take turns may meet in one repository, where the numbers tell their order.
+        let others = repository.other_histories().into_iter().filter_map(|dir| Head::read(&dir, &host));
+        let last = others.map(|head| head.sequence).fold(last, u64::max);
         let sequence = last.max(seen.filter(|seen| *seen < SEQUENCE_MAX).unwrap_or(0)) + 1;
         let finished = head.as_ref().and_then(|head| head.finished);
         let stored = listed.iter().filter_map(|meta| meta.modified).chain(finished).collect();

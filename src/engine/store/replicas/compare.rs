@@ -149,7 +149,12 @@ impl Census {
 
 impl Set {
     pub(super) async fn census(&self, prefix: &str) -> Census {
-        let answers = self.list_all(prefix, &vec![true; self.members.len()], usize::MAX).await;
+        self.census_of(prefix, &vec![true; self.members.len()]).await
+    }
+
+    /// Like [`Self::census`], but asks only the replicas in `go`.
+    pub(super) async fn census_of(&self, prefix: &str, go: &[bool]) -> Census {
+        let answers = self.list_all(prefix, go, usize::MAX).await;
         let told = |(answer, member): (Option<Listing>, &Arc<Member>)| {
             answer.unwrap_or_else(|| Err(member.left_out()))
         };

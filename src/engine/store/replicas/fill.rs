@@ -73,6 +73,10 @@ impl Set {
         if let Err(error) = member.queue.reload() {
             filled.failures.push(error.to_string());
         }
+        if member.is_disk_mirror() && member.queue.entries().keys().any(|key| key.kind().traits().frees_room)
+        {
+            self.fill_before_deleting(at, filling, &mut filled).await;
+        }
         let entries = member.queue.entries();
         if member.store().is_none() || entries.is_empty() {
             filled.left_objects = entries.len() as u64;
@@ -152,7 +156,7 @@ impl Set {
 
     /// Copies `keys`, several at a time, but completes all objects of one rank before the next. After a
     /// failure, objects that may refer to the missing one are left for the next run.
-    async fn copy_all(
+    pub(super) async fn copy_all(
         self: &Arc<Self>,
         at: usize,
         mut keys: Vec<Key>,

@@ -35,6 +35,10 @@ pub struct Member {
     pub missed: AtomicU64,
     /// Copies that were replaced since the set was opened.
     pub repaired: AtomicU64,
+    /// Objects that its last listing lacked, although they are not queued for it.
+    pub lacking: AtomicU64,
+    /// Whether that listing lacked a snapshot or what one may need, queued or not.
+    pub lacks_data: AtomicBool,
     /// True while the replica is excluded pending its first answer.
     pub is_awaited: AtomicBool,
     /// Set once the replica has refused a side file.
@@ -76,6 +80,8 @@ impl Member {
             tails: AtomicUsize::new(0),
             missed: AtomicU64::new(0),
             repaired: AtomicU64::new(0),
+            lacks_data: AtomicBool::new(false),
+            lacking: AtomicU64::new(0),
             is_awaited: AtomicBool::new(false),
             refuses_sides: AtomicBool::new(false),
             damages: AtomicU32::new(0),

@@ -36,6 +36,7 @@ pub mod breaker;
 pub mod compare;
 mod fill;
 mod gather;
+mod level;
 mod list;
 pub mod meet;
 mod member;

@@ -58,6 +58,7 @@ impl Set {
             .map(|member| {
                 let entries = member.queue.entries();
                 let oldest = entries.values().map(|entry| entry.since).min();
+                let queued_objects = entries.len() as u64 + member.lacking.load(Ordering::Relaxed);
                 let error = member.trouble();
                 let is_down = member.store().is_none() || member.state() != State::Closed;
                 ReplicaState {
@@ -66,14 +67,14 @@ impl Set {
                     zone: member.spec.zone.clone(),
                     role: member.spec.role.as_str(),
                     weight: member.spec.weight,
-                    state: match (is_down, entries.is_empty()) {
+                    state: match (is_down, queued_objects == 0) {
                         (true, _) => "down",
                         (false, false) => "behind",
                         (false, true) => "ok",
                     },
                     is_reachable: !is_down || member.is_misled(),
                     missed_objects: member.missed.load(Ordering::Relaxed),
-                    queued_objects: entries.len() as u64,
+                    queued_objects,
                     lag_seconds: oldest.map_or(0, |since| now.saturating_sub(since).max(0) as u64),
                     repaired_objects: member.repaired.load(Ordering::Relaxed),
                     error,

@@ -1,0 +1,214 @@
+//! `lifeboat disk`: the disks that take turns at a repository's address.
+
+use crate::app::context::{Context, RepositoryChoice};
+use crate::app::exit::{CommandResult, Failure, Outcome};
+use crate::app::opening::{self, Credentials};
+use crate::app::{disks, replicas, rotation};
+use crate::base::error_kind::ErrorKind;
+use crate::base::role::Role;
+use crate::cli::commands::replica::{self, SyncArgs};
+use crate::health::picture::DiskHealth;
+use crate::health::rotation::Turns;
+use crate::health::screen;
+use crate::oversight::rotation::{add_copy, add_empty, equip};
+use crate::repo::config::ConfigError;
+use crate::repo::open::check_fingerprint;
+use crate::setup::point_in_time;
+use crate::store::directory_of;
+use crate::store::place::Scheme;
+use crate::store::replicas::spec::name_fault;
+use crate::text::escape;
+
+/// Commands for disks that take turns.
+#[derive(Clone, Debug, clap::Subcommand)]
+pub enum Command {
+    /// Add the empty disk that is mounted in the place of the repository's disk
+    ///
+    /// The disk gets the repository's keys and this machine's configuration, so the same kit opens it. The next backup
+    /// stores everything on it. From then on, swapping disks takes no command. Needs a restorer's key.
+    ///
+    /// A disk that has the repository already is only given the name. If the disks are a replica, the empty one is filled.
+    #[command(after_help = examples! {
+        "lifeboat disk add": "Use the new disk too, or instead of a broken one.",
+        "lifeboat disk add blue": "The same, under the name that is on its sticker.",
+    })]
+    Add(AddArgs),
+    /// Show the age of each disk's last backup, and which disk is due next
+    #[command(after_help = examples! { "lifeboat disk list": "Which disk is this, and which one should I fetch?", })]
+    List,
+    /// Give up a disk that is lost, broken or retired
+    ///
+    /// Nothing on the disk changes, and it can still be restored from. This machine no longer asks for it.
+    #[command(after_help = examples! { "lifeboat disk remove disk-2": "That disk will not come back.", })]
+    Remove {
+        /// Its name, as `disk list` shows it
+        #[arg(value_name = "NAME")]
+        name: String,
+    },
+}
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct AddArgs {
+    /// A name for the disk (default: disk-2, disk-3, …)
+    #[arg(value_name = "NAME", value_parser = |name: &str| name_fault(name).map_or(Ok(name.to_owned()), Err))]
+    pub name: Option<String>,
+
+    /// The disk was cloned from another one; tell them apart from now on
+    #[arg(long)]
+    pub copy: bool,
+}
+
+pub fn run(command: &Command, context: &Context) -> CommandResult {
+    let choice = context.repository(None)?;
+    context.expects_all_replicas.set(true);
+    match command {
+        Command::Add(args) if choice.replicas.is_empty() => add(args, choice.clone(), context)?,
+        Command::Add(args) => return fill(args, &choice, context),
+        Command::Remove { name } => remove(name, &choice, context)?,
+        Command::List => match opening::in_use(context, &choice)
+            .and_then(|(client, config)| Ok((client, config?)))
+        {
+            Ok((client, config)) => {
+                check_fingerprint(&client, &config, choice.fingerprint.as_deref(), &context.local_paths()?)?;
+                rotation::note(context, (&client, &config), |_| ());
+                rotation::note_replicas(context, (&client, &config), |_| false);
+                replicas::warn_of_gaps(context, &client);
+            }
+            Err(failure) => {
+                context.output.warning(&format!("none of these disks is connected: {}", failure.message()))
+            }
+        },
+    }
+    let disks: Vec<DiskHealth> = rotation::turns(context, &choice)
+        .iter()
+        .filter(|at| !at.is_required || at.matters())
+        .flat_map(Turns::rows)
+        .collect();
+    if context.output.json {
+        return context.output.document(&object! { schema: "lifeboat.disk-list/1", disks });
+    }
+    context.output.table(&screen::disks(&disks, context.clock.now()))
+}
+
+fn add(args: &AddArgs, mut choice: RepositoryChoice, context: &Context) -> Result<(), Failure> {
+    if Scheme::of(&choice.url).has_policy() {
+        return Err(Failure::usage("disks take turns in a directory, here or behind sftp://")
+            .hint("run this where they are mounted"));
+    }
+    // A repository of `setup` has no passphrase, so one in the environment is meant for something else.
+    choice.identity_files.extend(context.key_of_setup(&choice.url).map(Into::into));
+    let found = match opening::in_use(context, &choice) {
+        Ok((client, Ok(config))) => Some((client, config)),
+        Ok((_, Err(ConfigError::NoRepository { .. } | ConfigError::Missing { .. }))) => None,
+        Ok((_, Err(error))) => return Err(error.into()),
+        Err(failure) if failure.kind() == ErrorKind::NoRepository => None,
+        Err(failure) => return Err(failure),
+    };
+    let (name, is_known) = (args.name.as_ref(), found.is_some() && !args.copy);
+    rotation::turns(context, &choice).iter().try_for_each(|at| expect_free(name, at, is_known))?;
+    let repository = match found {
+        None => add_empty(context, &choice, name)?,
+        Some((client, config)) => {
+            let (pinned, paths) = (choice.fingerprint.as_deref(), context.local_paths()?);
+            check_fingerprint(&client, &config, pinned, &paths)?;
+            let opened = opening::open_with(
+                client,
+                config,
+                &Credentials::of(&choice)?,
+                Role::Restorer,
+                pinned,
+                paths,
+            )?;
+            opened.keyring().need(Role::Restorer, "adding a disk")?;
+            if args.copy {
+                add_copy(context, &choice, &opened, name)?
+            } else {
+                equip(context, &choice, &opened).map(|()| opened)?
+            }
+        }
+    };
+    let noted = rotation::note(context, (repository.client(), repository.config()), |disk| {
+        (disk.is_removed, disk.name) = (false, name.unwrap_or(&disk.name).clone());
+    });
+    let name = escape::text(noted.disks.last().map_or("", |disk| &disk.name));
+    context.output.note(&if is_known {
+        format!("This is {name}, which has the repository already, and takes backups. If it is a clone of that disk, run this with --copy.")
+    } else {
+        format!("Added {name}: write that on it. The next backup fills it. `lifeboat disk remove NAME` gives up a disk that is gone.")
+    });
+    let settings = context.settings()?;
+    let mut jobs = settings.job.values().filter(|job| settings.repository_of(job) == choice.name.as_deref());
+    if jobs.any(|job| job.database.iter().any(point_in_time::archives)) {
+        context.output.warning(
+            "each swap leaves a gap in the WAL; make the disks a mirror instead: lifeboat man rotating-disks",
+        );
+    }
+    Ok(())
+}
+
+/// Fails if another disk has `name`. The last one seen is no other if it `is_here`.
+fn expect_free(name: Option<&String>, at: &Turns, is_here: bool) -> Result<(), Failure> {
+    match name
+        .and_then(|name| at.rotation.named(name))
+        .filter(|disk| !is_here || at.rotation.disks.last() != Some(disk))
+    {
+        Some(disk) => Err(Failure::usage(format!("there is already a disk {}", disk.name)).hint(format!(
+            "choose another name; if that disk is gone, first run `lifeboat disk remove {}`",
+            disk.name
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Fills and names the replica that is an empty disk; or else, the only mirror in a directory.
+fn fill(args: &AddArgs, choice: &RepositoryChoice, context: &Context) -> CommandResult {
+    let local = || choice.replicas.iter().filter_map(|spec| Some((spec, directory_of(&spec.url)?)));
+    let empty: Vec<_> = local().filter(|(_, dir)| !disks::has_repository(dir)).collect();
+    let mirrors: Vec<_> = local().filter(|(spec, _)| spec.role.as_str() == "mirror").collect();
+    let (([(spec, dir)], _) | ([], [(spec, dir)])) = (&empty[..], &mirrors[..]) else {
+        return Err(Failure::usage("it is not clear which replica this disk is")
+            .hint("fill it with `lifeboat replica sync NAME`"));
+    };
+    if args.copy || !empty.is_empty() {
+        rotation::turns(context, choice)
+            .iter()
+            .try_for_each(|at| expect_free(args.name.as_ref(), at, false))?;
+    }
+    if args.copy {
+        rotation::unlabel(dir)?;
+    }
+    let outcome = replica::run(
+        &replica::Command::Sync(SyncArgs { names: vec![spec.name.clone()], deep: false, from: None }),
+        context,
+    )?;
+    let turns = rotation::turns(context, choice).into_iter().filter(|_| outcome == Outcome::Done);
+    for at in turns.filter(|at| at.replica.as_ref() == Some(&spec.name)) {
+        rotation::turns(context, choice)
+            .iter()
+            .try_for_each(|one| expect_free(args.name.as_ref(), one, one.replica == at.replica))?;
+        let noted = rotation::update(context, &at.location, |all| {
+            all.disks
+                .last_mut()
+                .into_iter()
+                .zip(&args.name)
+                .for_each(|(disk, name)| disk.name.clone_from(name));
+        });
+        noted.disks.last().inspect(|disk| {
+            context.output.note(&format!("This is {}: write that on it.", escape::text(&disk.name)))
+        });
+    }
+    Ok(outcome)
+}
+
+fn remove(name: &str, choice: &RepositoryChoice, context: &Context) -> Result<(), Failure> {
+    let all = rotation::turns(context, choice);
+    let Some(at) = all.iter().find(|at| at.rotation.named(name).is_some()) else {
+        return Err(
+            Failure::usage(format!("there is no disk {name}")).hint("`lifeboat disk list` names them")
+        );
+    };
+    rotation::update(context, &at.location, |all| {
+        all.disks.iter_mut().filter(|disk| disk.name == name).for_each(|disk| disk.is_removed = true);
+    });
+    Ok(())
+}

@@ -1,0 +1,47 @@
+//! The label in the config of a disk that takes turns with others; see `repo::rotation`.
+
+use serde::{Deserialize, Serialize};
+
+use crate::base::ids::hex_id;
+use crate::crypto::derive::random_bytes;
+use crate::repo::config::Config;
+
+const CAPABILITY: &str = "disk";
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskLabel {
+    pub id: DiskId,
+    pub name: String,
+}
+
+/// Random, except that a store without a label has the default.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct DiskId(pub [u8; 8]);
+hex_id!(DiskId, 8, "no id of a disk (16 hexadecimal digits)");
+
+impl DiskId {
+    /// Ends the names of this machine's files about the disk. Those about a store without a label keep their names.
+    pub fn suffix(self) -> String {
+        if self == Self::default() { String::new() } else { format!("-{self}") }
+    }
+}
+
+impl DiskLabel {
+    pub fn new(name: String) -> Self {
+        Self { id: DiskId(random_bytes()), name }
+    }
+}
+
+impl Config {
+    pub fn label(&self) -> Option<DiskLabel> {
+        serde_json::from_value(self.capabilities.get(CAPABILITY)?.clone()).ok()
+    }
+
+    pub fn disk(&self) -> DiskId {
+        self.label().map(|label| label.id).unwrap_or_default()
+    }
+
+    pub fn set_label(&mut self, label: &DiskLabel) {
+        self.capabilities.insert(CAPABILITY.into(), serde_json::json!(label));
+    }
+}
