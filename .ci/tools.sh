@@ -44,6 +44,8 @@ conda LIFEBOAT_TEST_MYSQL mysql-9 mysqld mysql-server=9 mysql-client=9
 conda LIFEBOAT_TEST_MYSQL_8 mysql-8.0 mysqld mysql-server=8.0 mysql-client=8.0
 conda LIFEBOAT_TEST_VALKEY valkey-9 valkey-server valkey-server=9
 conda LIFEBOAT_TEST_SQLITE sqlite-3.53 sqlite3 sqlite=3.53
+# The server of tests/buckets.
+conda LIFEBOAT_TEST_MINIO minio minio minio-server=2025.01.20 minio-client
 # Docker and compose, for tests/suite/compose.rs. Debian's packages are only unpacked, so that no daemon starts.
 export LIFEBOAT_TEST_DOCKER=/opt/lifeboat-ci/docker
 if [ ! -x "$LIFEBOAT_TEST_DOCKER/usr/sbin/dockerd" ]; then

@@ -2,7 +2,7 @@
 # Plays at full length what the tests only sample: every cell of their tables, and many more seeds. Takes hours, and
 # needs root, as .ci/system does. `LIFEBOAT_TEST_SEED=N` gives the property tests other cases.
 #
-#     benches/campaigns.sh [tests] [system] [converge] [rules] [ledger] [machines] [journeys] [year]
+#     benches/campaigns.sh [tests] [system] [converge] [rules] [ledger] [machines] [journeys] [year] [disks] [buckets]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -12,7 +12,7 @@ cargo build
 program=$(realpath "${CARGO_TARGET_DIR:-target}/debug/lifeboat")
 long=(LIFEBOAT_TEST_{CAMPAIGN=1,COLLECT_RUNS=300,CHAOS_RUNS=100,SECTORS=400,ATTACKS=50,HISTORIES=20,SEEDS=10,LIFE_ROUNDS=10})
 
-[ $# -gt 0 ] || set -- tests system converge rules ledger machines journeys year
+[ $# -gt 0 ] || set -- tests system converge rules ledger machines journeys year disks buckets
 failed=()
 for campaign; do
   case $campaign in
@@ -24,6 +24,12 @@ for campaign; do
     machines) benches/machines.py --lifeboat "$program" ;;
     journeys) basename -s .sh tests/journeys/cases/*.sh | LB=$program xargs -n 1 tests/journeys/run ;;
     year) printf '%s\n' {server,laptop}\ {mail,webhook,healthchecks} | LB=$program xargs -n 2 tests/year/run --days 365 ;;
+    disks) printf '%s\n' repository mirror | LB=$program xargs -n 1 tests/year/disks --days 183 ;;
+    buckets)
+      conda LIFEBOAT_TEST_GARAGE garage garage garage
+      command -v radosgw >/dev/null || apt-get install -y -q --no-install-recommends radosgw ceph-mon ceph-osd
+      printf '%s\n' minio garage ceph | LB=$program xargs -n 1 tests/buckets/run
+      ;;
     *) echo "there is no campaign $campaign" >&2 && false ;;
   esac || failed+=("$campaign")
 done

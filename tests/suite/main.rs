@@ -92,6 +92,7 @@ mod alarms;
 mod attachments;
 mod attacks;
 mod backup;
+mod buckets;
 mod cache;
 #[path = "../support/campaign.rs"]
 mod campaign;
@@ -185,6 +186,7 @@ mod rescue;
 mod rescue_again;
 mod rescue_names;
 mod restoring;
+mod rotation;
 mod runbook;
 mod runbook_crash;
 mod runbook_database;
