@@ -274,3 +274,18 @@ fn the_damage_on_a_mirror_is_not_repaired_while_it_is_away() {
         alone latest | cmp - source/file",
     );
 }
+
+#[test]
+#[ignore = "system"]
+fn what_was_pruned_while_a_mirror_was_away_raises_no_alarm() {
+    with_mirrors(
+        "",
+        "sed -i 's/role=/weight=0, role=/' c.toml
+        for command in 'backup source' prune 'forget --keep-last 1 --prune' 'check --mend' 'replica sync'; do
+            grow 1000; ends 0 backup source; ends 0 forget --keep-last 1 --force --max-forget 100%
+            umount usb; mount --bind a usb
+            grow 1000; ends 0 backup source; ends 0 forget --keep-last 1 --prune; ends 0 prune
+            umount usb; mount --bind b usb; ends 0 $command; alone latest | cmp - source/file
+        done",
+    );
+}

@@ -170,7 +170,7 @@ mod tests {
         for role in [Role::Writer, Role::Maintainer, Role::Restorer] {
             let statements =
                 locked(&"b".repeat(63), "backups/production/servers/").statements(role, &"h".repeat(64));
-            assert!(Value::from(statements).to_string().len() < 5000, "{role:?}");
+            assert!(Value::from(statements).to_string().len() < 6144 * 9 / 10, "{role:?}");
         }
     }
 

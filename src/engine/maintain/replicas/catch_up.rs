@@ -42,13 +42,15 @@ pub fn complete(repository: &Repository, interrupt: &Interrupt) -> Option<SetSta
     let _ = removal::repeat(client);
     let left_over = level(client, |_| true, interrupt);
     if left_over.iter().any(|key| needs::may_matter(key)) && repository.keyring().role() >= Role::Maintainer {
-        match judge_and_clear(repository, &left_over, interrupt) {
-            // There may be room now for what did not fit.
-            Ok(()) => drop(level(client, |_| true, interrupt)),
-            Err(error) => repository
+        if let Err(error) = judge_and_clear(repository, &left_over, interrupt) {
+            repository
                 .listener()
-                .warn(&format!("a mirror keeps what was pruned while it was away: {}", chain(&error))),
+                .warn(&format!("a mirror keeps what was pruned while it was away: {}", chain(&error)));
         }
+        // What was read for the verdict has been queued for the replicas that lack it, although it may be gone by now.
+        within(client, interrupt, SETTLE_LIMIT, DRAIN_LIMIT);
+        // There may be room now for what did not fit.
+        level(client, |_| true, interrupt);
     }
     state(client)
 }
