@@ -289,3 +289,17 @@ fn what_was_pruned_while_a_mirror_was_away_raises_no_alarm() {
         done",
     );
 }
+
+#[test]
+#[ignore = "system"]
+fn a_full_mirror_does_not_leave_the_repository_behind() {
+    with_mirrors(
+        "",
+        "sed -i 's/role=/weight=0, role=/' c.toml
+        grow 1000; ends 0 backup source; ends 0 check --read-data; ends 0 check --read-data
+        umount usb; mount --bind a usb; ends 0 check --merge --max-age 1d; umount usb; mount --bind b usb; ends 0 backup source
+        cat /dev/zero >b/photos || true
+        grow 500000; ends 6 backup source; ends 6 check; ends 6 forget --keep-last 1 --force --max-forget 100% --prune
+        grow 1000; ends 0 backup source; alone latest | cmp - source/file",
+    );
+}

@@ -36,7 +36,7 @@ const LEVEL_LIMIT: Duration = Duration::from_secs(4 * 3600);
 /// Like [`finish`], but goes by what the disks among the replicas hold, so that each that is called up to date restores alone.
 pub fn complete(repository: &Repository, interrupt: &Interrupt) -> Option<SetState> {
     let client = repository.client();
-    client.store().replicas()?;
+    let members = client.store().replicas()?.set().members();
     within(client, interrupt, SETTLE_LIMIT, DRAIN_LIMIT);
     // A replica that was away may still have a removed slot, which must not spread. `replica sync` reports a failure.
     let _ = removal::repeat(client);
@@ -47,10 +47,12 @@ pub fn complete(repository: &Repository, interrupt: &Interrupt) -> Option<SetSta
                 .listener()
                 .warn(&format!("a mirror keeps what was pruned while it was away: {}", chain(&error)));
         }
-        // What was read for the verdict has been queued for the replicas that lack it, although it may be gone by now.
-        within(client, interrupt, SETTLE_LIMIT, DRAIN_LIMIT);
         // There may be room now for what did not fit.
         level(client, |_| true, interrupt);
+    }
+    // Reading what only a mirror had has queued it for the others. It may be gone by now, and a full mirror could not be asked.
+    if members.iter().any(|one| one.is_disk_mirror()) {
+        within(client, interrupt, Duration::ZERO, SETTLE_LIMIT);
     }
     state(client)
 }
