@@ -32,9 +32,9 @@ impl Run<'_> {
         survey: &Survey,
         marked: &Marked,
     ) -> Result<HashSet<PackName>, CollectError> {
-        let (client, now) = (self.context.repository.client(), self.context.clock.now());
+        let (client, clock) = (self.context.repository.client(), self.context.clock);
         let is_prepaid = |name: &PackName| {
-            Key::new(pack_key(name)).is_ok_and(|key| client.has_bill(&key, |bill| bill.until > now))
+            Key::new(pack_key(name)).is_ok_and(|key| client.has_bill(&key, |bill| bill.until > clock.now()))
         };
         let limits = self.options.repack.filter(|_| !self.report.lacked_room);
         if limits.is_none() && !marked.needed.keys().any(is_prepaid) {
