@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Command;
 
+use crate::killing::Killer;
 use crate::program::{Run, Sandbox, finish};
 use crate::skip::{are_there, has_loop_devices, has_root};
 use crate::sources::among_mounts;
@@ -96,6 +97,20 @@ fn a_clone_is_an_older_state_until_it_is_added() {
         office.ends("check --read-data", 0);
         office.swap(out, next);
     }
+}
+
+#[test]
+fn a_backup_that_is_killed_before_a_swap_does_not_block_the_prune_after_it() {
+    let office = Office::with_two_disks();
+    fs::write(office.0.path("data/new"), noise(200_000, 2)).unwrap();
+    assert!(Killer::new().kills(office.0.command(&["backup", "files"]), "*/usb/index/*", 1));
+    assert!(!files_below(&office.0.path("usb/sessions")).is_empty());
+    for (out, next) in [("second", "first"), ("first", "second")] {
+        office.swap(out, next);
+        office.ends("backup files", 0);
+    }
+    assert!(files_below(&office.0.path("usb/sessions")).is_empty());
+    office.ends("prune", 0);
 }
 
 #[test]
@@ -195,14 +210,14 @@ fn the_backups_on_a_lost_disk_no_longer_count() {
 /// snapshot that it is given from that disk.
 fn with_mirrors(setting: &str, script: &str) {
     let script = format!(
-        "mkdir a b usb source; unset LIFEBOAT_REPO; export LIFEBOAT_CONFIG=$PWD/c.toml
-        printf '%s\\n' '[repository.main]' 'url = \"repo\"' '{setting}' 'replica = [{{name=\"usb\", url=\"usb/repo\", role=\"mirror\"}}]' >c.toml
+        "mkdir a b usb source; rm -r repo; unset LIFEBOAT_REPO LIFEBOAT_IDENTITY_FILE; export LIFEBOAT_CONFIG=$PWD/c.toml
         ends() {{ wanted=$1; shift; status=0; $LB \"$@\" || status=$?; test $status = $wanted; }}
-        alone() {{ rm -rf new; $LB cat $1:$PWD/source/file --config /dev/null --repo usb/repo --state-dir new/s --cache-dir new/c; }}
+        alone() {{ rm -rf new; $LB cat $1:$PWD/source/file --config /dev/null --identity *.key --repo usb/repo --state-dir new/s --cache-dir new/c; }}
         grow() {{ head -c $1 /dev/urandom >source/file; }}
-        grow 2000000
+        grow 2000000; $LB setup source --repo ./repo --tell nobody --schedule never --no-kit --yes
+        sed -i '/^system =/d; s|^.repository.main.$|&\\n{setting}\\nreplica = [{{name=\"usb\", url=\"usb/repo\", role=\"mirror\"}}]|' c.toml
         for disk in a b; do
-            mount -t tmpfs -o size=12m none $disk; umount usb || true; mount --bind $disk usb; $LB disk add; $LB backup source
+            mount -t tmpfs -o size=12m none $disk; umount usb || true; mount --bind $disk usb; $LB disk add; $LB backup files
         done
         set -x; {script}"
     );
@@ -215,14 +230,14 @@ fn with_mirrors(setting: &str, script: &str) {
 fn a_mirror_that_is_too_small_keeps_its_last_whole_snapshot() {
     with_mirrors(
         "",
-        "first=$(ls a/repo/snapshots/*); cp source/file first; grow 14000000; ends 6 backup source
+        "first=$(ls a/repo/snapshots/* | head -1); cp source/file first; grow 14000000; ends 6 backup files
         ends 6 forget --keep-last 1 --force --prune
         for disk in b a; do
-            umount usb; mount --bind $disk usb; ends 6 replica sync; ends 6 backup source; ends 6 check; ends 6 prune
+            umount usb; mount --bind $disk usb; ends 6 replica sync; ends 6 backup files; ends 6 check; ends 6 prune
             alone $first | cmp - first
         done
-        grow 3000000; ends 6 backup source; ends 6 forget --keep-last 1 --force --max-forget 100% --prune
-        ends 0 backup source; alone latest | cmp - source/file",
+        grow 3000000; ends 6 backup files; ends 6 forget --keep-last 1 --force --max-forget 100% --prune
+        ends 0 backup files; alone latest | cmp - source/file",
     );
 }
 
@@ -231,7 +246,7 @@ fn a_mirror_that_is_too_small_keeps_its_last_whole_snapshot() {
 fn a_mirror_that_has_been_away_is_filled_before_it_is_pruned() {
     with_mirrors(
         "",
-        "grow 2000000; ends 0 backup source; umount usb; mount --bind a usb
+        "grow 2000000; ends 0 backup files; umount usb; mount --bind a usb
         ends 0 forget --keep-last 1 --prune; alone latest | cmp - source/file",
     );
 }
@@ -242,10 +257,10 @@ fn a_mirror_may_stay_in_the_drawer_for_as_long_as_is_set() {
     with_mirrors(
         "swap_within = \"9d\"",
         "for round in 1 2; do
-            umount usb; grow 6000000; ends 0 backup source; ends 0 forget --keep-last 1 --prune; ends 0 check; ends 6 replica sync
+            umount usb; grow 6000000; ends 0 backup files; ends 0 forget --keep-last 1 --prune; ends 0 check; ends 6 replica sync
             mount --bind a usb; ends 0 replica sync; alone latest | cmp - source/file
         done
-        umount usb; sed -i s/9d/1s/ c.toml; sleep 2; ends 6 backup source",
+        umount usb; sed -i s/9d/1s/ c.toml; sleep 2; ends 6 backup files",
     );
 }
 
@@ -254,9 +269,9 @@ fn a_mirror_may_stay_in_the_drawer_for_as_long_as_is_set() {
 fn a_mirror_keeps_what_the_repository_has_lost() {
     with_mirrors(
         "",
-        "cp -a repo older; grow 2000000; ends 0 backup source; cp source/file lost; id=$(ls -t repo/snapshots/* | head -1)
+        "cp -a repo older; grow 2000000; ends 0 backup files; cp source/file lost; id=$(ls -t repo/snapshots/* | head -1)
         rm -r repo; mv older repo; grow 1000
-        for command in 'backup source' check prune 'replica sync'; do $LB $command || true; alone $id | cmp - lost; done",
+        for command in 'backup files' check prune 'replica sync'; do $LB $command || true; alone $id | cmp - lost; done",
     );
 }
 
@@ -267,10 +282,10 @@ fn the_damage_on_a_mirror_is_not_repaired_while_it_is_away() {
         "",
         "dd if=/dev/zero of=$(ls -S b/repo/packs/*/* | head -1) bs=4k seek=9 count=99 conv=notrunc
         $LB check --read-data || true
-        umount usb; mount --bind a usb; ends 0 backup source; ends 0 repair
+        umount usb; mount --bind a usb; ends 0 backup files; ends 0 repair
         umount usb; mount --bind b usb
         # The check may have read that copy first, and replaced it at once.
-        $LB backup source || { $LB disk list | grep damaged; ends 0 check --mend; ends 0 backup source; }
+        $LB backup files || { $LB disk list | grep damaged; ends 0 check --mend; ends 0 backup files; }
         alone latest | cmp - source/file",
     );
 }
@@ -281,10 +296,10 @@ fn what_was_pruned_while_a_mirror_was_away_raises_no_alarm() {
     with_mirrors(
         "",
         "sed -i 's/role=/weight=0, role=/' c.toml
-        for command in 'backup source' prune 'forget --keep-last 1 --prune' 'check --mend' 'replica sync'; do
-            grow 1000; ends 0 backup source; ends 0 forget --keep-last 1 --force --max-forget 100%
+        for command in 'backup files' prune 'forget --keep-last 1 --prune' 'check --mend' 'replica sync'; do
+            grow 1000; ends 0 backup files; ends 0 forget --keep-last 1 --force --max-forget 100%
             umount usb; mount --bind a usb
-            grow 1000; ends 0 backup source; ends 0 forget --keep-last 1 --prune; ends 0 prune
+            grow 1000; ends 0 backup files; ends 0 forget --keep-last 1 --prune; ends 0 prune
             umount usb; mount --bind b usb; ends 0 $command; alone latest | cmp - source/file
         done",
     );
@@ -296,10 +311,10 @@ fn a_full_mirror_does_not_leave_the_repository_behind() {
     with_mirrors(
         "",
         "sed -i 's/role=/weight=0, role=/' c.toml
-        grow 1000; ends 0 backup source; ends 0 check --read-data; ends 0 check --read-data
-        umount usb; mount --bind a usb; ends 0 check --merge --max-age 1d; umount usb; mount --bind b usb; ends 0 backup source
+        grow 1000; ends 0 backup files; ends 0 check --read-data; ends 0 check --read-data
+        umount usb; mount --bind a usb; ends 0 check --merge --max-age 1d; umount usb; mount --bind b usb; ends 0 backup files
         cat /dev/zero >b/photos || true
-        grow 500000; ends 6 backup source; ends 6 check; ends 6 forget --keep-last 1 --force --max-forget 100% --prune
-        grow 1000; ends 0 backup source; alone latest | cmp - source/file",
+        grow 500000; ends 6 backup files; ends 6 check; ends 6 forget --keep-last 1 --force --max-forget 100% --prune
+        grow 1000; ends 0 backup files; alone latest | cmp - source/file",
     );
 }
