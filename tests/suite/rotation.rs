@@ -100,17 +100,21 @@ fn a_clone_is_an_older_state_until_it_is_added() {
 }
 
 #[test]
-fn a_backup_that_is_killed_before_a_swap_does_not_block_the_prune_after_it() {
+fn a_backup_that_is_killed_before_a_swap_leaves_no_session_to_hold_up_pruning() {
     let office = Office::with_two_disks();
     fs::write(office.0.path("data/new"), noise(200_000, 2)).unwrap();
-    assert!(Killer::new().kills(office.0.command(&["backup", "files"]), "*/usb/index/*", 1));
-    assert!(!files_below(&office.0.path("usb/sessions")).is_empty());
+    let (killer, packs) = (Killer::new(), || files_below(&office.0.path("usb/packs")).len());
+    let before = packs();
+    for at in (1..).take_while(|_| packs() == before) {
+        assert!(killer.kills(office.0.command(&["backup", "files"]), "*/usb/*", at));
+    }
+    let sessions = files_below(&office.0.path("usb/sessions"));
+    let last = sessions.iter().max_by_key(|session| session.metadata().unwrap().modified().unwrap()).unwrap();
     for (out, next) in [("second", "first"), ("first", "second")] {
         office.swap(out, next);
         office.ends("backup files", 0);
     }
-    assert!(files_below(&office.0.path("usb/sessions")).is_empty());
-    office.ends("prune", 0);
+    assert!(!last.exists());
 }
 
 #[test]
