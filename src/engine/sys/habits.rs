@@ -15,6 +15,7 @@ use std::os::fd::{AsFd, IntoRawFd as _};
 use rustix::io::Errno;
 
 const TMPFS: u32 = 0x0102_1994;
+const BTRFS: u32 = 0x9123_683e;
 
 /// The habits of one file system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +43,7 @@ impl Habits {
     fn of_type(magic: u32) -> Self {
         Self(match magic {
             // ext2 to ext4, XFS, btrfs, ZFS, F2FS
-            0xef53 | 0x5846_5342 | 0x9123_683e | 0x2fc1_2fc1 | 0xf2f5_2010 => Family::Native,
+            0xef53 | 0x5846_5342 | BTRFS | 0x2fc1_2fc1 | 0xf2f5_2010 => Family::Native,
             // bcachefs, tmpfs, ramfs, overlay
             0xca45_1a4e | TMPFS | 0x8584_58f6 | 0x794c_7630 => Family::Native,
             // FAT, exFAT, NTFS by both drivers, HFS+, UDF
@@ -101,6 +102,10 @@ impl Habits {
 #[allow(clippy::unnecessary_cast)]
 fn type_of(file: impl AsFd) -> u32 {
     rustix::fs::fstatfs(file).map_or(0, |found| found.f_type as u32)
+}
+
+pub fn is_on_btrfs(file: impl AsFd) -> bool {
+    type_of(file) == BTRFS
 }
 
 pub fn is_in_memory(file: impl AsFd) -> bool {

@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt as _;
 use rustix::fs::{FallocateFlags, StatVfs};
 use rustix::io::Errno;
 
-use crate::sys::habits::{is_in_memory, is_unsupported};
+use crate::sys::habits::{is_in_memory, is_on_btrfs, is_unsupported};
 
 /// Reserves space for the range without changing the length, so that a full disk is detected early and the
 /// file is contiguous. Does nothing if the file system does not support it.
@@ -22,10 +22,11 @@ pub fn preallocate(file: &File, offset: u64, length_bytes: u64) -> io::Result<()
 }
 
 /// Like [`preallocate`], for a new file. In memory, allocating is as slow as writing and nothing can be
-/// contiguous, so there it is enough that the space is free now.
+/// contiguous, so there it is enough that the space is free now. btrfs does not compress what was reserved, so
+/// files would no longer fit where they did.
 pub fn expect_room(file: &File, size_bytes: u64) -> io::Result<()> {
     let is_free = |found: StatVfs| found.f_bavail.saturating_mul(found.f_frsize) >= size_bytes;
-    if is_in_memory(file) && rustix::fs::fstatvfs(file).is_ok_and(is_free) {
+    if is_on_btrfs(file) || is_in_memory(file) && rustix::fs::fstatvfs(file).is_ok_and(is_free) {
         return Ok(());
     }
     preallocate(file, 0, size_bytes)
