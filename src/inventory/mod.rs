@@ -125,6 +125,10 @@ fn unmounted(storage: &Storage) -> impl Iterator<Item = &Device> {
             (Some(Content::PartitionTable(_)) | None, DeviceKind::Disk(_) | DeviceKind::Partition(_)) => {
                 false
             }
+            // A thin pool's data are those of its volumes.
+            _ if storage.devices.iter().any(|one| one.name.strip_suffix("_tdata") == Some(&device.name)) => {
+                false
+            }
             (None, _) => !device.name.ends_with("pool"),
             (Some(_), _) => true,
         };
