@@ -1142,6 +1142,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('create', 'create', [CompletionResultType]::ParameterValue, 'Make a kit: this program, the repository''s address, the configuration, and a key')
             [CompletionResult]::new('open', 'open', [CompletionResultType]::ParameterValue, 'Start from a kit: open the repository, restore the configuration, and show what to type next')
             [CompletionResult]::new('test', 'test', [CompletionResultType]::ParameterValue, 'Prove that a kit is sufficient: open it in an empty environment, and read a file of each job')
+            [CompletionResult]::new('lease', 'lease', [CompletionResultType]::ParameterValue, 'Ask a DHCP server for an address, as a kit that boots does')
             break
         }
         'lifeboat;kit;create' {
@@ -1168,6 +1169,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--as-of', '--as-of', [CompletionResultType]::ParameterName, 'Show the repository as it was at this time, ignoring later deletions and changes')
             [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colours; NO_COLOR in the environment means never')
             [CompletionResult]::new('--print', '--print', [CompletionResultType]::ParameterName, 'Write a page beside it, for printing and keeping where a disaster cannot reach it')
+            [CompletionResult]::new('--bootable', '--bootable', [CompletionResultType]::ParameterName, 'Write an image beside it that starts a new machine, and rebuilds this one there; see lifeboat-rebuild(7)')
             [CompletionResult]::new('--test', '--test', [CompletionResultType]::ParameterName, 'Open the new kit in an empty environment, as `setup` does; exit status 3 if that fails')
             [CompletionResult]::new('--key-inside', '--key-inside', [CompletionResultType]::ParameterName, 'Put a new key into the archive: whoever has the archive can read every backup')
             [CompletionResult]::new('--new-passphrase', '--new-passphrase', [CompletionResultType]::ParameterName, 'Ask for the new passphrase on the terminal')
@@ -1214,6 +1216,33 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;kit;test' {
             [CompletionResult]::new('--shares-file', '--shares-file', [CompletionResultType]::ParameterName, 'Read the shares from a file, instead of asking')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]')
+            [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
+            [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
+            [CompletionResult]::new('--passphrase-file', '--passphrase-file', [CompletionResultType]::ParameterName, 'Read the repository''s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]')
+            [CompletionResult]::new('--passphrase-command', '--passphrase-command', [CompletionResultType]::ParameterName, 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]')
+            [CompletionResult]::new('--passphrase-fd', '--passphrase-fd', [CompletionResultType]::ParameterName, 'Read the passphrase from the first line of an open file descriptor')
+            [CompletionResult]::new('--cache-dir', '--cache-dir', [CompletionResultType]::ParameterName, 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]')
+            [CompletionResult]::new('--state-dir', '--state-dir', [CompletionResultType]::ParameterName, 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]')
+            [CompletionResult]::new('--memory-limit', '--memory-limit', [CompletionResultType]::ParameterName, 'Stay within this much memory, such as 128M')
+            [CompletionResult]::new('--limit-upload', '--limit-upload', [CompletionResultType]::ParameterName, 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit')
+            [CompletionResult]::new('--limit-download', '--limit-download', [CompletionResultType]::ParameterName, 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit')
+            [CompletionResult]::new('--connections', '--connections', [CompletionResultType]::ParameterName, 'Send at most this many requests at once to a store behind a network')
+            [CompletionResult]::new('--as-of', '--as-of', [CompletionResultType]::ParameterName, 'Show the repository as it was at this time, ignoring later deletions and changes')
+            [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colours; NO_COLOR in the environment means never')
+            [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print one JSON document on standard output, and nothing else there')
+            [CompletionResult]::new('-q', '-q', [CompletionResultType]::ParameterName, 'Print only warnings and errors')
+            [CompletionResult]::new('--quiet', '--quiet', [CompletionResultType]::ParameterName, 'Print only warnings and errors')
+            [CompletionResult]::new('-v', '-v', [CompletionResultType]::ParameterName, 'More detail; repeat for more')
+            [CompletionResult]::new('--verbose', '--verbose', [CompletionResultType]::ParameterName, 'More detail; repeat for more')
+            [CompletionResult]::new('--no-progress', '--no-progress', [CompletionResultType]::ParameterName, 'Show no progress, even on a terminal')
+            [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            break
+        }
+        'lifeboat;kit;lease' {
             [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]')
@@ -1804,6 +1833,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('-t', '-t', [CompletionResultType]::ParameterName, 'Restore below this directory, with a separate one for each of several hosts; `/` is this system')
             [CompletionResult]::new('--target', '--target', [CompletionResultType]::ParameterName, 'Restore below this directory, with a separate one for each of several hosts; `/` is this system')
             [CompletionResult]::new('--to-disk', '--to-disk', [CompletionResultType]::ParameterName, 'Rebuild the machine on this disk: SERIAL, wwn:WWN, /dev/NODE or image:FILE; once for each of its disks')
+            [CompletionResult]::new('--card', '--card', [CompletionResultType]::ParameterName, 'Let this network card, given by name or hardware address, replace that one, as in eno1=enp3s0; repeatable')
+            [CompletionResult]::new('--then', '--then', [CompletionResultType]::ParameterName, 'A script to run in the rebuilt system, by which a drill adds its probe')
             [CompletionResult]::new('--size', '--size', [CompletionResultType]::ParameterName, 'The size of each image (default: that of the old disk)')
             [CompletionResult]::new('--secret', '--secret', [CompletionResultType]::ParameterName, 'Read the passphrase of a LUKS container from a file, as in luks-root=FILE; repeatable')
             [CompletionResult]::new('--before', '--before', [CompletionResultType]::ParameterName, 'Take the newest snapshots until this time, such as the last hour before an attack')
@@ -2867,7 +2898,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--random', '--random', [CompletionResultType]::ParameterName, 'Restore a snapshot chosen at random instead of the newest')
             [CompletionResult]::new('--without-cache', '--without-cache', [CompletionResultType]::ParameterName, 'Simulate a new machine, without local index and state')
             [CompletionResult]::new('--tool-less', '--tool-less', [CompletionResultType]::ParameterName, 'Restore with Python, age and zstd alone, as if there were no Lifeboat')
-            [CompletionResult]::new('--boot', '--boot', [CompletionResultType]::ParameterName, 'Rebuild each host into an image, and start it in QEMU without a network; saved disks start too')
+            [CompletionResult]::new('--boot', '--boot', [CompletionResultType]::ParameterName, 'Rebuild each host inside QEMU, and start it there without a network; saved disks start too')
             [CompletionResult]::new('--trusted', '--trusted', [CompletionResultType]::ParameterName, 'Trust snapshots whose key has been removed from the repository')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print one JSON document on standard output, and nothing else there')
             [CompletionResult]::new('-q', '-q', [CompletionResultType]::ParameterName, 'Print only warnings and errors')

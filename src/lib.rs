@@ -9,6 +9,7 @@ pub mod health;
 pub mod inventory;
 pub mod job;
 pub mod kit;
+pub mod medium;
 pub mod notify;
 pub mod notifying;
 pub mod oversight;

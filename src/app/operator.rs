@@ -10,7 +10,7 @@ use crate::base::secret::SecretText;
 use crate::plan::apply::context::Operator;
 use crate::plan::apply::ending::Ending;
 use crate::plan::apply::log::Completion;
-use crate::plan::artefact::Step;
+use crate::plan::artefact::{Step, Work};
 use crate::plan::disks::Candidate;
 use crate::sys::meta::owners::Owners;
 use crate::sys::{process, terminal};
@@ -53,6 +53,9 @@ impl Operator for People {
         let took = format::seconds(seconds);
         match ending {
             Ending::Done(Completion::Now) => self.output.note(&format!("done   {id}  {took}")),
+            Ending::Done(_) if matches!(&step.work, Work::Action(action) if action.volatile) => {
+                self.output.note(&format!("done   {id}  already"))
+            }
             Ending::Done(_) => self.output.note(&format!("done   {id}  by an earlier run")),
             Ending::Failed(why) => {
                 let text = format!("{id} failed: {}", escape::text(why));
@@ -119,7 +122,8 @@ impl Operator for People {
             return read.ok();
         }
         let _one = self.asking.lock().unwrap_or_else(PoisonError::into_inner);
-        terminal::read_passphrase(&format!("The secret {}: ", escape::text(name))).ok()
+        let what = if name.starts_with("luks-") { ", the passphrase of that encrypted disk" } else { "" };
+        terminal::read_passphrase(&format!("The secret {}{what}: ", escape::text(name))).ok()
     }
 }
 

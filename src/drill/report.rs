@@ -44,6 +44,12 @@ pub fn summary(drill: &Drill) -> String {
         paths if paths.is_empty() => paths,
         paths => format!(" NOT restored, because the installed system keeps its own: {paths}."),
     };
+    let kept = match all.iter().find(|one| !one.survived.is_empty()) {
+        Some(one) => {
+            format!(" KEPT as found on the disks that have survived: {}.{kept}", one.survived.join(", "))
+        }
+        None => kept,
+    };
     let lost: BTreeSet<&str> = all.iter().flat_map(|one| &one.not_backed_up).map(String::as_str).collect();
     let kept = match Vec::from_iter(lost).join(", ") {
         lost if lost.is_empty() => kept,
@@ -171,6 +177,7 @@ fn boot(one: &Rehearsal, report: &mut Report) {
         .map_or_else(|| format!("NOT up after {took}"), |sign| format!("up after {took}: {sign}"));
     let mut pairs =
         vec![("result", result), ("machine", format!("QEMU {speed}, {}, no network", boot.firmware))];
+    pairs.extend(boot.rebuilt_by.iter().map(|whom| ("disks", format!("rebuilt by {whom}"))));
     if one.checks.iter().any(|check| check == "units") {
         pairs.extend([
             ("failed units", list(&boot.failed_units)),

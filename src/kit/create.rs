@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, Write};
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 
 use tar::Header;
@@ -17,6 +18,7 @@ use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use crate::drill::tool_less::RESTORE_SCRIPT;
+use crate::kit::bootable::Image;
 use crate::kit::key::{KeyArgs, KitKey, of_repository};
 use crate::kit::note::{AccessNote, access_ids};
 use crate::kit::programs::{self, Programs};
@@ -44,6 +46,7 @@ const OWN_PROGRAM: &str = "/proc/self/exe";
 pub struct Request {
     pub output: Option<PathBuf>,
     pub print: bool,
+    pub bootable: bool,
     pub test: bool,
     pub program: Vec<PathBuf>,
     pub key: KeyArgs,
@@ -52,6 +55,7 @@ pub struct Request {
 pub struct Created {
     pub archive: PathBuf,
     pub page: Option<PathBuf>,
+    pub image: Option<PathBuf>,
     /// What somebody who finds the kit can do with it.
     pub risk: String,
     pub left_out: Vec<String>,
@@ -61,9 +65,10 @@ pub struct Created {
 pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> {
     let host = own_host(context)?;
     let mut choice = context.repository(None)?;
-    let path = request.output.clone().map_or_else(|| usual_name(&host, &choice, context), Ok)?;
-    let path = std::path::absolute(&path).map_err(|error| SysError::at("find", &path, error))?;
+    let path = archive_path(request, &host, &choice, context)?;
     let mut before = Archive::read(&path)?;
+    let image = request.bootable.then(|| Image::prepare(&path, context)).transpose()?;
+    let earlier_image = before.as_ref().and_then(|before| Note::of(&before.manifest, context)?.image);
     // A new passphrase gives the kit's key another slot.
     if let Some(before) = &mut before
         && let Some(note) = Note::of(&before.manifest, context)
@@ -79,6 +84,11 @@ pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> 
     let mut left_out = Vec::new();
     let site = site(&repository, &choice, context, &mut left_out)?;
     let key = KitKey::make(&request.key, before.as_ref(), typed, &repository)?;
+    if request.bootable && key.is_inside {
+        let failure = Failure::usage("a kit that boots cannot have its key inside")
+            .hint("use --new-passphrase or --shares");
+        return Err(key.take_back(&repository, failure));
+    }
     expect_no_shares(request, &key, &path.with_extension("html"))?;
     let (ways, ssh_keys) = access::gather(&choice, key.passphrase.as_ref(), before.as_ref(), &mut left_out);
     let manifest = Manifest {
@@ -136,6 +146,7 @@ pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> 
         is_bound: Archive::read(&path)?.map(|kit| kit.is_bound()),
         has_failed: false,
         access,
+        image: earlier_image,
     };
     note.save(context)?;
     warn(&manifest, key.is_new, &repository, context)?;
@@ -152,7 +163,40 @@ pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> 
         }
         None => context.output.note("The renewed kit has not been tried, because that takes its passphrase."),
     }
-    Ok(Created { archive: path, page, risk: page::risk(&key), left_out, manifest })
+    if let Some((image, kit)) = image.as_ref().zip(Archive::read(&path)?) {
+        let image = Some(image.write(&kit, context)?);
+        Note { image, ..Note::of(&manifest, context).unwrap_or(note) }.save(context)?;
+    }
+    Ok(Created {
+        archive: path,
+        page,
+        image: image.map(|image| image.path),
+        risk: page::risk(&key),
+        left_out,
+        manifest,
+    })
+}
+
+fn archive_path(
+    request: &Request,
+    host: &str,
+    choice: &RepositoryChoice,
+    context: &Context,
+) -> Result<PathBuf, Failure> {
+    let path = match request.output.clone() {
+        Some(path) if path.metadata().is_ok_and(|found| found.file_type().is_block_device()) => {
+            return Err(Failure::usage("a kit is written to a file")
+                .hint("copy its image to the stick afterwards; see `lifeboat man rebuild`"));
+        }
+        Some(path)
+            if request.bootable && path.extension().is_some_and(|end| end == "iso" || end == "img") =>
+        {
+            path.with_extension("tar")
+        }
+        Some(path) => path,
+        None => usual_name(host, choice, context)?,
+    };
+    Ok(std::path::absolute(&path).map_err(|error| SysError::at("find", &path, error))?)
 }
 
 /// The archive's default name. Among several repositories, only the default one goes without its name.

@@ -1,6 +1,7 @@
 //! Floor 13: the recovery kit. This file has its archive's format, and `note` what this machine remembers of its kits.
 
 pub mod access;
+mod bootable;
 pub mod create;
 pub mod gaps;
 pub mod key;
@@ -116,6 +117,7 @@ pub struct Archive {
     pub ssh_keys: Option<Vec<u8>>,
     /// Whether it has any file that is sealed with its passphrase.
     has_sealed: bool,
+    has_site: bool,
 }
 
 impl Archive {
@@ -133,12 +135,13 @@ impl Archive {
         };
         let no_kit = || Failure::usage(format!("{} is not a kit", escape::path(path)));
         let (mut manifest, mut passphrase, mut credentials, mut ssh_keys) = (None, None, None, None);
-        let mut has_sealed = false;
+        let (mut has_sealed, mut has_site) = (false, false);
         for entry in tar::Archive::new(file).entries().map_err(|_| no_kit())? {
             let mut entry = entry.map_err(|_| no_kit())?;
             let name = entry.path().map_err(|_| no_kit())?.into_owned();
             let name = name.strip_prefix(FOLDER).map_err(|_| no_kit())?.to_owned();
             has_sealed |= name.extension().is_some_and(|extension| extension == "age");
+            has_site |= name.starts_with(SITE);
             let place = match name.to_str() {
                 Some(MANIFEST) => &mut manifest,
                 Some(PASSPHRASE) => &mut passphrase,
@@ -151,6 +154,6 @@ impl Archive {
             *place = Some(bytes);
         }
         let manifest = manifest.and_then(|bytes| serde_json::from_slice(&bytes).ok()).ok_or_else(no_kit)?;
-        Ok(Some(Self { manifest, passphrase, credentials, ssh_keys, has_sealed }))
+        Ok(Some(Self { manifest, passphrase, credentials, ssh_keys, has_sealed, has_site }))
     }
 }

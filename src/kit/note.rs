@@ -14,6 +14,7 @@ use crate::app::published::SiteFiles;
 use crate::base::time::Timestamp;
 use crate::health::kind::Kind;
 use crate::health::picture::Problem;
+use crate::kit::bootable::ImageNote;
 use crate::kit::{Archive, FILE_MAX_BYTES, Manifest};
 use crate::repo::keys::slots::list_slots;
 use crate::repo::keys::slots::name::SlotName;
@@ -51,6 +52,9 @@ pub struct Note {
     pub has_failed: bool,
     #[serde(default)]
     pub access: Option<AccessNote>,
+    /// The last bootable image of this kit, or of one that it has replaced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image: Option<ImageNote>,
 }
 
 /// The access keys in a kit. It may have keys of its own, so only those count as given up that this machine has used too.
@@ -196,8 +200,11 @@ impl Note {
 
     /// The command that makes the kit anew.
     pub fn renewal(&self, context: &Context) -> String {
-        let command =
-            format!("lifeboat kit create --output {}", escape::shell(&self.archive.to_string_lossy()));
+        let bootable = if self.image.is_some() { " --bootable" } else { "" };
+        let command = format!(
+            "lifeboat kit create{bootable} --output {}",
+            escape::shell(&self.archive.to_string_lossy())
+        );
         if context.settings().is_ok_and(|settings| settings.repository.len() > 1) {
             return format!("{command} --repo {}", escape::shell(&self.repository));
         }
@@ -226,8 +233,9 @@ fn followed(context: &Context) -> Vec<Note> {
 /// The problems that `status` shows for kits that are out of date.
 pub fn problems(context: &Context) -> Vec<Problem> {
     let problem = |note: &Note| {
+        let of_image = || note.image.as_ref()?.complaint(note.made, context.interrupt_flag());
         Some(
-            Problem::new("kit", note.complaint(context)?.into(), note.renewal(context))
+            Problem::new("kit", note.complaint(context).or_else(of_image)?.into(), note.renewal(context))
                 .of_kind(Kind::KitOutdated),
         )
     };

@@ -91,7 +91,8 @@ pub fn without_shares(manifest: &Manifest, archive: &str, key: &KitKey, context:
     }
     if context.settings().is_ok_and(|settings| settings.job.values().any(|job| job.is_whole_machine())) {
         report.more(Body::Text(
-            "To get the whole machine back on an empty disk, do that in a rescue system, and go on with these \
+            "To get the whole machine back on an empty disk, start it from this kit's rescue stick, and answer its \
+             questions. Without such a stick, do the above in any rescue system, and go on with these \
              instead. The first shows the serial number of the disk. Then restart."
                 .into(),
         ));

@@ -386,6 +386,7 @@ impl Step {
         let Work::Action(action) = &self.work else { return Vec::new() };
         let commands = match &action.operation {
             Operation::Run { commands } => commands,
+            Operation::RestoreDisk { path, .. } => return vec![path],
             Operation::Recover(recovery) => return recovery.entries.iter().map(String::as_str).collect(),
             _ => return Vec::new(),
         };

@@ -274,6 +274,7 @@ fn action_lines(action: &Action, snapshot: &str) -> Vec<String> {
         Operation::Inspect(inspection) => {
             lines.push(format!("look for what the boot needs on {}", inspection.nodes.join(", ")));
         }
+        Operation::RestoreDisk { path, node } => lines.push(format!("restore {path} to the device {node}")),
         Operation::RestoreFiles { target, .. } => lines.push(format!("restore / to {target}")),
     }
     if let Some(Fallback { without, commands }) = &action.fallback {

@@ -6,10 +6,15 @@ use std::path::{Path, PathBuf};
 use crate::base::budget::Budget;
 use crate::base::limits;
 use crate::base::monitor::{Interrupt, Silent};
+use crate::browse::path::SnapPath;
 use crate::browse::reading::Reading;
+use crate::browse::reading::root_of;
+use crate::browse::walk::look_up;
 use crate::plan::artefact::{Amount, Files, PackUse};
 use crate::plan::init::CONVERGE_KEEPS;
 use crate::repo::read::IndexedRepository;
+use crate::repo::snapshot::Snapshot;
+use crate::repo::tree::Entry;
 use crate::restore::databases::in_use::is_database;
 use crate::restore::options::{Overwrite, OwnerMode, OwnerPolicy, RestoreOptions, Selection};
 use crate::restore::plan::RestorePlan;
@@ -29,6 +34,11 @@ const OVERWRITTEN_NAMED_MAX: usize = 1000;
 /// The context for reading contents from a repository.
 pub fn reading<'a>(indexed: &'a IndexedRepository, interrupt: &'a Interrupt) -> Reading<'a> {
     Reading { repository: indexed, monitor: &Silent, interrupt, threads: THREADS }
+}
+
+/// What `snapshot` has at `path`, if that can be read.
+pub fn entry_at(reading: &Reading<'_>, snapshot: &Snapshot, path: &Path) -> Option<Entry> {
+    look_up(reading, &root_of(snapshot).ok()?, &SnapPath::parse(bytes_of(path)).ok()?).ok()?
 }
 
 /// The directory below `root` to which `files` are restored.

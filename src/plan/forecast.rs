@@ -9,6 +9,7 @@ use crate::base::ids::{PackName, SnapshotId};
 use crate::base::time::Timestamp;
 use crate::repo::tree::is_zero;
 use crate::restore::error::InUse;
+use crate::system::rebuild::hardware::Comparison;
 use crate::text::format;
 
 /// Expected times, objectives, free space and packs to warm up.
@@ -34,6 +35,9 @@ pub struct Forecast {
     /// The number of entries that will be missing or not restored exactly.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub missing: u64,
+    /// For a rebuild: the old machine against this one.
+    #[serde(default, skip_serializing_if = "Comparison::is_empty")]
+    pub hardware: Comparison,
     /// Missing entries lost to damage, each with its snapshot; only known right after building the plan.
     #[serde(skip)]
     pub lost: Vec<Lost>,

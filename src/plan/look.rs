@@ -14,6 +14,7 @@ use crate::sys::error::SysError;
 use crate::sys::space::free;
 use crate::system::action::{Check, CommandLine, Operation, Place, TargetDisk};
 use crate::system::programs::find_program;
+use crate::system::rebuild::mounts::is_compression;
 
 /// Maximum overhead per file: its inode and the unused part of its last block.
 const ENTRY_BYTES: u64 = 4096;
@@ -132,8 +133,9 @@ pub fn space(content: &Content) -> Result<Vec<Space>, PlanError> {
         return Ok(all);
     }
     if !content.target.disks.is_empty() {
-        let (bytes, _) = sum();
         let room = content.target.disks.iter().map(|disk| disk.disk.size_bytes).sum();
+        // The rebuild has sized its file systems by what the files took there.
+        let bytes = if content.steps.iter().any(compresses) { sum().0.min(room) } else { sum().0 };
         let mut all = vec![judge("the target disks".into(), (bytes, 0), (room, None))];
         // An image grows as it is filled, and its file systems do not see that the disk below is full.
         if let [Place::Image { path }, ..] =
@@ -175,4 +177,10 @@ fn judge(place: String, needed: (u64, u64), free: (u64, Option<u64>)) -> Space {
 /// The nearest existing directory at or above `path`.
 pub fn existing(path: &Path) -> PathBuf {
     path.ancestors().find(|path| path.is_dir()).unwrap_or(Path::new("/")).to_owned()
+}
+
+/// Whether `step` mounts a file system that compresses.
+fn compresses(step: &Step) -> bool {
+    let Work::Action(action) = &step.work else { return false };
+    matches!(&action.operation, Operation::Run { commands } if commands.iter().flat_map(|one| &one.argv).any(|word| is_compression(word)))
 }

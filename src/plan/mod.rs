@@ -23,6 +23,7 @@ pub mod load;
 pub mod look;
 pub mod packages;
 pub mod predict;
+pub mod present;
 pub mod probe;
 pub mod recovery;
 pub mod safeguards;

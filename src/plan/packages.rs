@@ -26,12 +26,15 @@ fn packages(program: &str) -> Option<[&'static str; 4]> {
         "mkfs.xfs" => ["xfsprogs"; 4],
         "mkfs.btrfs" => ["btrfs-progs"; 4],
         "mkfs.vfat" => ["dosfstools"; 4],
+        "cpio" => ["cpio"; 4],
+        "xorriso" => ["xorriso", "xorriso", "libisoburn", "xorriso"],
+        "mformat" => ["mtools"; 4],
+        "ip" => ["iproute2", "iproute", "iproute2", "iproute2"],
+        "dracut" => ["dracut-core", "dracut", "dracut", "dracut"],
         "mdadm" => ["mdadm"; 4],
         "cryptsetup" => ["cryptsetup-bin", "cryptsetup", "cryptsetup", "cryptsetup"],
         "pvcreate" | "pvresize" | "vgcreate" | "vgchange" | "vgcfgrestore" | "lvcreate" => ["lvm2"; 4],
-        "qemu-system-x86_64" => {
-            ["qemu-system-x86", "qemu-system-x86-core", "qemu-system-x86", "qemu-system-x86_64"]
-        }
+        "qemu-system-x86_64" => ["qemu-system-x86", "qemu-kvm", "qemu-system-x86", "qemu-system-x86_64"],
         UEFI_FIRMWARE => ["ovmf", "edk2-ovmf", "edk2-ovmf", "ovmf"],
         _ => return None,
     })

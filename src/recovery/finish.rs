@@ -99,7 +99,9 @@ pub fn keep(
     } else if let Err(error) = evidence::publish(repository, drill, &envelope) {
         let failure = Failure::from(&error);
         let told = escape::text(failure.message());
-        context.output.warn(&format!("the evidence is kept on this machine only: {told}"));
+        // The store's advice to try again would repeat the whole rescue.
+        let why = told.split("; ").next().unwrap_or_default();
+        context.output.warn(&format!("the evidence is kept on this machine only: {why}"));
     }
     show(drill, &file, context).map(drop)
 }

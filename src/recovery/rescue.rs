@@ -5,6 +5,7 @@ pub mod ask;
 pub mod damaged;
 pub mod disks;
 pub mod hosts;
+mod pick;
 pub mod room;
 pub mod show;
 
@@ -40,6 +41,8 @@ pub struct Request {
     pub names: Vec<String>,
     pub target: Option<PathBuf>,
     pub to_disk: Vec<String>,
+    pub card: Vec<String>,
+    pub then: Option<String>,
     pub size: Option<u64>,
     pub wipe: bool,
     pub secret: Vec<(String, PathBuf)>,
@@ -192,7 +195,7 @@ fn rescue(
     }
     if rescue.disks.is_empty() {
         advice::next(&drill, rescue.before, &asked.snapshot_list, context, &indexed)?;
-    } else {
+    } else if request.then.is_none() {
         advice::after_rebuild(&drill, rescue.before, &asked.snapshot_list, context);
     }
     Ok(Some((drill, asked.snapshot_list.snapshots)))

@@ -14,7 +14,9 @@ use crate::plan::artefact::Plan;
 use crate::plan::build::filling::scope_of;
 use crate::plan::build::machine::state_of;
 use crate::plan::disks;
-use crate::plan::file::model::{Component, DiskFile, DiskName, OnFailure, PlanFile, TargetKind};
+use crate::plan::file::model::{
+    Component, DiskFile, DiskName, InterfaceFile, OnFailure, PlanFile, TargetKind, Words,
+};
 use crate::plan::forecast::Lost;
 use crate::plan::init::databases::{is_loaded_in_rebuild, torn_in_rebuild};
 use crate::repo::layout::host_for_key;
@@ -35,6 +37,7 @@ use crate::system::model::SystemState;
 use crate::system::model::storage::content::Content;
 use crate::system::model::storage::{Device, DeviceKind, Disk};
 use crate::system::rebuild::bare_metal::{NEVER_RESTORED, captured_disk, identity_of};
+use crate::system::rebuild::mounts::binds;
 
 /// The name of the check that the machine can start, and of the component that prepares it for that.
 pub const BOOT: &str = "boot";
@@ -93,14 +96,12 @@ impl<'a> Original<'a> {
         jobs.iter_mut().find(|job| job.uses(self.snapshot.id))
     }
 
-    /// Plans the rebuild on `disks`, which are mounted at `root` for it. `more` components follow all others, and
-    /// `programs` are further ones that this machine lacks.
+    /// Plans the rebuild on `disks`, which are mounted at `root` for it. The script `last` runs in the new system.
     pub fn prepare(
         &self,
         context: &Context<'_>,
-        (disks, root): (&[DiskFile], &Path),
-        more: &[(String, Component)],
-        mut programs: Vec<String>,
+        (disks, cards, root): (&[DiskFile], &[InterfaceFile], &Path),
+        last: Option<&str>,
     ) -> Result<Host, RescueError> {
         self.admit(disks)?;
         let target = disks.iter().map(|disk| disk.to.written()).collect::<Vec<_>>().join(", ");
@@ -108,7 +109,21 @@ impl<'a> Original<'a> {
             PlanFile::new(format!("rescue-{}", host_for_key(self.name)), TargetKind::BareMetal, None);
         (file.target.root, file.target.room, file.disk) =
             (Some(root_of(root)?), Some("fit".into()), disks.into());
-        file.component.extend(more.iter().cloned());
+        file.interface = cards.into();
+        if let Some(script) = last {
+            let run = Some(Words(["sh", "-c", "eval \"$SCRIPT\""].map(str::to_owned).into()));
+            let environment = [("SCRIPT".into(), script.into())].into();
+            file.component.insert(
+                "probe".into(),
+                Component {
+                    run,
+                    environment,
+                    inside: true,
+                    repeat: true,
+                    ..Component::new("command", [BOOT])
+                },
+            );
+        }
         let mut host = self.host(context, &target, None);
         host.plan = context.plan_possible(self.compose(file.clone(), &[], &[]), &mut host.jobs)?;
         let lost = host.plan.iter().flat_map(|plan| plan.forecast.lost.clone()).collect::<Vec<Lost>>();
@@ -118,7 +133,7 @@ impl<'a> Original<'a> {
             host.plan = context.plan_possible(self.compose(file, &older, &lost), &mut host.jobs)?;
         }
         if let Some(plan) = &host.plan {
-            programs.extend(plan.forecast.uninstalled.iter().cloned());
+            let programs = plan.forecast.uninstalled.clone();
             if !programs.is_empty() {
                 return Err(RescueError::Uninstalled { programs });
             }
@@ -206,7 +221,10 @@ impl<'a> Original<'a> {
                 let gaps = lost.iter().chain(self.jobs.iter().flat_map(|job| &job.gaps));
                 let gaps = gaps.filter(|(id, _)| *id == part.id).map(|(_, path)| literal_pattern(path));
                 let never = NEVER_RESTORED.iter().map(|pattern| (*pattern).to_owned());
-                files.exclude = never.chain(torn.clone()).chain(torn_files(part)).chain(gaps).collect();
+                files.exclude = never
+                    .chain(self.under_both_names([torn.clone(), torn_files(part)].concat()))
+                    .chain(gaps)
+                    .collect();
                 (files.read_back, files.needs) = (true, vec![std::mem::replace(&mut before, name.clone())]);
                 file.component.insert(name, files);
             }
@@ -223,11 +241,24 @@ impl<'a> Original<'a> {
         file
     }
 
+    /// Adds to `patterns` those for the same files at the source of a bind mount, as for a database that was moved to another disk.
+    fn under_both_names(&self, mut patterns: Vec<String>) -> Vec<String> {
+        for bind in binds(&self.state.storage) {
+            let [source, target] = [bind.source, bind.target].map(|path| literal_pattern(path) + "/");
+            let below =
+                patterns.iter().filter(|pattern| pattern.trim_start_matches('!').starts_with(&target));
+            patterns.extend(Vec::from_iter(below.map(|pattern| pattern.replacen(&target, &source, 1))));
+        }
+        patterns
+    }
+
     /// Reports what the machine will lack, whatever the run of its plan does.
     fn note_limits(&self, plan: &Plan, jobs: &mut [Rehearsal]) {
         let Some(own) = self.own(jobs) else { return };
         own.not_compared.push("owners, modes and times: the contents of each file were read back".into());
-        let mut warnings = plan.forecast.warnings.clone();
+        let (mut warnings, hardware) = (plan.forecast.warnings.clone(), &plan.forecast.hardware);
+        warnings.retain(|warning| !hardware.lacks.contains(warning));
+        hardware.lacks.iter().for_each(|lack| own.find(Verdict::Partial, "hardware", self.name, lack));
         if !self
             .state
             .boot
@@ -246,10 +277,17 @@ impl<'a> Original<'a> {
         let is_left = |(device, disk): &(&Device, &Disk)| {
             let mut new = plan.content.target.disks.iter();
             self.needed.contains(&device.key)
+                && !hardware.kept_disks.contains(&device.key)
                 && !new.any(|new| new.takes_place_of.names(&identity_of(device, disk)))
         };
         if plan.forecast.missing > 0 || mapping::own(&self.state).iter().any(is_left) {
-            own.find(Verdict::Partial, "disks", self.name, std::mem::take(&mut warnings).join("; "));
+            let why = Some(std::mem::take(&mut warnings).join("; ")).filter(|why| !why.is_empty());
+            own.find(
+                Verdict::Partial,
+                "disks",
+                self.name,
+                why.unwrap_or_else(|| "an array lacks a member; add one with mdadm".into()),
+            );
         }
         own.not_compared.extend(warnings);
     }

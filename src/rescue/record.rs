@@ -50,6 +50,9 @@ pub struct Rehearsal {
     /// Paths of the snapshots that a rescue did not restore, because the target's system keeps its own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_restored: Vec<ExactPath>,
+    /// The mount points of the file systems that have survived, and that a rebuild has left as they are.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub survived: Vec<String>,
     /// What the lost machine had, and no job has saved.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_backed_up: Vec<String>,
@@ -77,6 +80,9 @@ pub struct Boot {
     /// `BIOS` or `UEFI`.
     pub firmware: String,
     pub has_kvm: bool,
+    /// What has rebuilt it, in words; `None` for a saved disk.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rebuilt_by: Option<String>,
     /// How it has shown that it was up; `None` if it never came up.
     pub sign: Option<String>,
     /// From switching it on until it was up, or was given up.
@@ -329,7 +335,7 @@ impl Rehearsal {
             }
         }
         let Counts { files, databases, .. } = self.compared;
-        let is_idle = files == 0 && databases == 0 && self.in_use.is_empty();
+        let is_idle = files == 0 && databases == 0 && self.in_use.is_empty() && self.survived.is_empty();
         if is_idle && self.verdict() < Verdict::Partial {
             let why = if self.is_sample {
                 "nothing was compared: the sample has no files; use a larger one"

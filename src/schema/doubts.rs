@@ -11,6 +11,7 @@ use crate::sys::home::{placeholder, unknown_user};
 /// Times that are counted in days, so that `6m` is meant as six months. An option counts as the key of the
 /// same name, unless it is listed with its dashes.
 const LONG: &[&str] = &[
+    "boot_every",
     "check_every",
     "drill_every",
     "keep",
@@ -32,6 +33,7 @@ const MONTHS_MAX: u64 = 120;
 /// Limits for which other programs take zero as "no limit" or "never".
 const LIMITS: &[&str] = &[
     "ack_within",
+    "boot_every",
     "check_every",
     "deadline",
     "drill_every",

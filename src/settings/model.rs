@@ -146,6 +146,8 @@ keys! {
         boot_checks: Vec<String>,
         /// Units that may fail in that machine, because they need hardware or a network.
         boot_may_fail: Vec<String>,
+        /// How much time may lie between two scheduled runs of `drill --boot` for this host, such as "90d".
+        boot_every: Option<Duration>,
         /// Commands that pause writers while the files are read, or while the snapshot below is made.
         freeze: Option<FreezeSettings>,
         /// A file system snapshot to read instead of the live files. The original paths are recorded.

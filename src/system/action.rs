@@ -225,6 +225,8 @@ pub enum Operation {
     },
     /// Fails unless a rebuilt machine has what its next boot needs.
     Inspect(Inspection),
+    /// Writes the disk that the plan's snapshot has at `path` to a device that the rebuild has made, and reads it back.
+    RestoreDisk { path: String, node: String },
     /// Restores files from the plan's snapshot to their original paths below `target`.
     RestoreFiles {
         target: String,

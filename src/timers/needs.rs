@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::base::error_kind::ErrorKind;
+use crate::drill::boot::qemu;
 use crate::kit;
 use crate::schedule::files::Task;
 use crate::settings::environment;
@@ -42,6 +43,11 @@ pub fn warn(tasks: &[&Task], has_credentials: bool, context: &Context) -> Result
         if is_in_shell && urls.any(|url| Scheme::of(url).is_bucket()) {
             warn("will not get AWS_ACCESS_KEY_ID from this shell: put the key into ~/.aws/credentials");
         }
+    }
+    if tasks.iter().any(|task| task.words.iter().any(|word| word == "--boot")) && qemu::program().is_none() {
+        context.output.warning(
+            "`boot_every` needs QEMU, which is not installed; `lifeboat drill --boot` names the packages",
+        );
     }
     if environment::own_program().is_ok_and(|program| kit::is_unpacked(&program)) {
         context.output.warning(

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::app::choosing;
 use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::base::duration::spell;
@@ -56,6 +57,8 @@ pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
             settings.fleet.values().filter(|fleet| settings.repository_of_fleet(fleet) == Some(name));
         for (verb, words, when) in
             upkeep(repository, &jobs, &fleets.collect::<Vec<_>>(), &settings.objectives)
+                .into_iter()
+                .chain(boot_drill(&jobs, context))
         {
             let words = words.into_iter().chain(["--repo".into(), name.to_owned()]).collect();
             tasks.push(task(
@@ -63,7 +66,7 @@ pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
                 (format!("{verb}-{}", plain(name)), words),
                 name,
                 when,
-                verb == "drill",
+                verb.starts_with("drill"),
             )?);
         }
     }
@@ -140,6 +143,13 @@ fn upkeep(
         ));
     }
     found
+}
+
+/// The task that boots this host. It keeps away from the hours of the other drill, for only one runs at a time.
+fn boot_drill(jobs: &[Job<'_>], context: &Context) -> Option<(&'static str, Vec<String>, String)> {
+    let (every, host) = jobs.iter().filter_map(|(_, job)| Some((job.boot_every?, job.host.clone()))).min()?;
+    let words = vec!["drill".into(), "--boot".into(), host.unwrap_or_else(|| choosing::host(context))];
+    Some(("drill-boot", words, within(every.max(Duration::from_secs(2 * 86_400)), 21, 20)))
 }
 
 /// Whether a backup runs programs or reads more than files.

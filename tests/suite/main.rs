@@ -159,6 +159,7 @@ mod mount;
 mod moving;
 mod nights;
 mod notify;
+mod other_hardware;
 mod pages;
 mod plan;
 mod plan_disks;

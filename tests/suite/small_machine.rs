@@ -5,7 +5,7 @@ use crate::sources::among_mounts;
 use crate::world::World;
 
 /// Runs `script` with the functions of tests/support/small-machine.sh; it must succeed.
-fn on_machine(script: &str) {
+pub fn on_machine(script: &str) {
     if !has_loop_devices() || !are_there(&["sfdisk", "partx", "mkfs.ext4", "sqlite3", "chroot"]) {
         return;
     }

@@ -25,7 +25,7 @@ const FLOORS: &[&[&str]] = &[
     &["backup", "browse", "restore", "system", "maintain", "mount"],
     &["database"],
     &["inventory", "runbook", "plan", "remake"],
-    &["health", "rescue"],
+    &["health", "medium", "rescue"],
     &["drill", "portal", "settings"],
     &["app"],
     &["bootstrap", "notifying"],

@@ -7,9 +7,9 @@ loops=
 trap "cd '$PWD'"'; halt; umount -R root seen 2> /dev/null || :
   for loop in $loops; do partx -d "$loop" || :; losetup -d "$loop"; done' EXIT
 
-# attach IMAGE: makes it the device $disk.
+# attach [OPTION...] IMAGE: makes it the device $disk.
 attach() {
-  disk=$(losetup --find --show --partscan "$1")
+  disk=$(losetup --find --show --partscan "$@")
   loops="$loops $disk"
   partx --add "$disk" 2> /dev/null || :
 }

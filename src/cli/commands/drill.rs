@@ -92,9 +92,9 @@ pub struct RunArgs {
     #[arg(long, conflicts_with_all = ["sample", "without_replica"])]
     pub tool_less: bool,
 
-    /// Rebuild each host into an image, and start it in QEMU without a network; saved disks start too
+    /// Rebuild each host inside QEMU, and start it there without a network; saved disks start too
     ///
-    /// Needs root, and a backup of / with the system's state; see lifeboat-drills(7).
+    /// Needs a backup of / with the system's state; see lifeboat-drills(7).
     #[arg(long, conflicts_with_all = ["sample", "tool_less"])]
     pub boot: bool,
 

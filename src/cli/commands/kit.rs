@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::bootstrap;
 use crate::cli::commands::recover;
@@ -12,6 +12,7 @@ use crate::kit::gaps::Limit;
 use crate::kit::key::KeyArgs;
 use crate::kit::open;
 use crate::kit::test::{ReadFile, test};
+use crate::medium::dhcp;
 use crate::settings::values::parse_host;
 use crate::text::{escape, format};
 
@@ -30,6 +31,8 @@ pub enum Command {
     #[command(after_help = examples! {
         "lifeboat kit create --print":
             "Ask for a passphrase, and make the archive and a page to print.",
+        "lifeboat kit create --bootable":
+            "Also make an image for a rescue stick, with this machine's kernel and tools.",
         "lifeboat kit create --shares 2/3":
             "Print three shares for three people, any two of whom open the repository.",
         "lifeboat kit create --output /media/usb/kit.tar":
@@ -64,6 +67,13 @@ pub enum Command {
             "Try the one on the stick.",
     })]
     Test(TestArgs),
+
+    /// Ask a DHCP server for an address, as a kit that boots does
+    #[command(hide = true)]
+    Lease {
+        /// The card's hardware address
+        mac: String,
+    },
 }
 
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -75,6 +85,10 @@ pub struct CreateArgs {
     /// Write a page beside it, for printing and keeping where a disaster cannot reach it
     #[arg(long)]
     pub print: bool,
+
+    /// Write an image beside it that starts a new machine, and rebuilds this one there; see lifeboat-rebuild(7)
+    #[arg(long)]
+    pub bootable: bool,
 
     /// Open the new kit in an empty environment, as `setup` does; exit status 3 if that fails
     #[arg(long)]
@@ -137,17 +151,31 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
             })
         }
         Command::Test(args) => run_test(args, context),
+        Command::Lease { mac } => {
+            let bytes = Vec::from_iter(mac.split(':').map_while(|pair| u8::from_str_radix(pair, 16).ok()));
+            let mac = bytes.try_into().map_err(|_| Failure::usage("that is no hardware address"))?;
+            let lease = dhcp::lease(mac)
+                .map_err(|error| Failure::new(ErrorKind::Failed, format!("no lease: {error}")))?;
+            context.output.text(&format!("{lease}\n"))
+        }
     }
 }
 
 fn run_create(args: &CreateArgs, context: &Context) -> CommandResult {
-    let request = request!(args => create::Request { output, print, test, program, key });
-    let Created { archive: path, page, risk, left_out, manifest } = create::create(&request, context)?;
+    let request = request!(args => create::Request { output, print, bootable, test, program, key });
+    let Created { archive: path, page, image, risk, left_out, manifest } = create::create(&request, context)?;
     if context.output.json {
         let schema = "lifeboat.kit-create/1";
-        let document = object! { schema, archive: &path, page, risk, left_out: &left_out, kit: &manifest };
+        let document =
+            object! { schema, archive: &path, page, image, risk, left_out: &left_out, kit: &manifest };
         context.output.document(&document)?;
     } else {
+        if let Some(image) = &image {
+            context.output.text(&format!(
+                "wrote {}: copy it to a whole stick, or give it to a virtual drive\n",
+                escape::path(image)
+            ))?;
+        }
         print_result(&path, page.as_deref(), &risk, &left_out, context)?;
         context.output.note(&format!("The kit has the program for {}.", manifest.processors.join(" and ")));
     }

@@ -65,8 +65,17 @@ pub struct Args {
     /// Rebuild the machine on this disk: SERIAL, wwn:WWN, /dev/NODE or image:FILE; once for each of its disks
     ///
     /// The first replaces the disk that held `/`. OLD=NEW says which old one is meant, as in sdb=S3Z9NX0M.
+    /// `ask` lists the disks, and lets you pick. A data disk that has survived needs none: it is kept.
     #[arg(long, value_name = "DISK", conflicts_with = "target", value_parser = mapping::spell)]
     pub to_disk: Vec<String>,
+
+    /// Let this network card, given by name or hardware address, replace that one, as in eno1=enp3s0; repeatable
+    #[arg(long, value_name = "OLD=NEW", requires = "to_disk")]
+    pub card: Vec<String>,
+
+    /// A script to run in the rebuilt system, by which a drill adds its probe
+    #[arg(long, hide = true, requires = "to_disk")]
+    pub then: Option<String>,
 
     /// The size of each image (default: that of the old disk)
     #[arg(long, value_name = "SIZE", requires = "to_disk", value_parser = parse_size)]
@@ -119,7 +128,7 @@ pub struct Args {
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     args.trust.apply(context);
     let request = request!(args => Request {
-        names, target, to_disk, size, wipe, secret, before, replace, dry_run, confirm, restart
+        names, target, to_disk, card, then, size, wipe, secret, before, replace, dry_run, confirm, restart
     });
     rescue::run(&request, context, kept, args.take_over.then_some(take_over))
 }

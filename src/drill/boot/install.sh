@@ -22,7 +22,15 @@ END
 ln -sf ../lifeboat-probe.service "$units/sysinit.target.wants/"
 
 : > "$own/masked"
-for link in "$units"/*.wants/networking.service "$units"/*.wants/*-wait-online.service; do
+settings='/etc/netplan /etc/systemd/network /etc/NetworkManager/system-connections /etc/sysconfig/network*' waiting=
+if grep -qrsE '^[[:space:]]*iface .* dhcp' /etc/network/interfaces*; then waiting=networking.service; else settings="$settings /etc/network"; fi
+# An address that no such file has comes from a server or a cluster's manager.
+printf %s "$CARDS" > "$own/network"
+for address in $ADDRESSES; do
+  # shellcheck disable=SC2086
+  ! grep -qrswF "$address" $settings || echo "$address" >> "$own/network"
+done
+for link in "$units"/*.wants/"$waiting" "$units"/*.wants/*-wait-online.service; do
   [ ! -L "$link" ] || echo "${link##*/}" >> "$own/masked"
 done
 for unit in $(cat "$own/masked") "$units"/lifeboat-*.timer; do

@@ -3,28 +3,39 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::plan::file::model::{Component, Words};
-use crate::rescue::disks::BOOT;
 use crate::rescue::record::{Rehearsal, Verdict};
+use crate::sys::quote;
 use crate::system::capture::contribute::BootWishes;
 use crate::system::model::SystemState;
+use crate::system::model::network::Network;
+use crate::system::rebuild::cards;
 
 const INSTALL: &str = include_str!("install.sh");
 const PROBE: &str = include_str!("probe.sh");
 /// The start of each line of the report. The firmware may write to that port too.
 const MARK: &str = "lifeboat: ";
 const UNITS: &str = "units";
+const NETWORK: &str = "network";
 
-/// The component of a plan that installs the probe, with its name.
-pub fn component(checks: &[String]) -> (String, Component) {
-    let mut environment =
-        BTreeMap::from([("INSTALL".into(), INSTALL.into()), ("PROBE".into(), PROBE.into())]);
-    environment
-        .extend(checks.iter().enumerate().map(|(number, check)| (format!("CHECK_{number}"), check.clone())));
-    let run = Some(Words(["sh", "-c", "eval \"$INSTALL\""].map(str::to_owned).into()));
-    let component =
-        Component { run, environment, inside: true, repeat: true, ..Component::new("command", [BOOT]) };
-    ("probe".into(), component)
+/// The script that installs the probe in the rebuilt system.
+pub fn script(checks: &[String], network: &Network) -> String {
+    let cards = cards::used(network).into_iter().map(|card| format!("{}\n", card.name));
+    let wired = network.connected().into_iter().filter(|one| !one.name.starts_with("wl"));
+    let addresses = wired.filter_map(|one| {
+        Some(format!("{}\n", one.addresses.iter().find(|address| address.is_fixed())?.address))
+    });
+    let fixed = [
+        ("PROBE".to_owned(), PROBE.to_owned()),
+        ("CARDS".into(), cards.collect()),
+        ("ADDRESSES".into(), addresses.collect()),
+    ];
+    let checks = checks.iter().enumerate().map(|(number, check)| (format!("CHECK_{number}"), check.clone()));
+    fixed
+        .into_iter()
+        .chain(checks)
+        .map(|(name, value)| format!("export {name}={}\n", quote::script(&value)))
+        .collect::<String>()
+        + INSTALL
 }
 
 /// The probe's report.
@@ -35,6 +46,8 @@ pub struct Told {
     /// Units that need a network, and so were masked or have failed.
     offline: BTreeSet<String>,
     active: BTreeSet<String>,
+    /// The original's cards and configured addresses, each with whether the copy has it.
+    network: BTreeMap<String, bool>,
     /// The exit status and the last output of each check, by its number.
     checks: BTreeMap<usize, (String, String)>,
     pub is_whole: bool,
@@ -52,6 +65,7 @@ impl Told {
                 ("failed", Some(told)) => drop(told.failed.insert(name, rest)),
                 ("offline", Some(told)) => drop(told.offline.insert(name)),
                 ("active", Some(told)) => drop(told.active.insert(name)),
+                ("has" | "lacks", Some(told)) => drop(told.network.insert(name, what == "has")),
                 ("check", Some(told)) => {
                     let (status, said) = rest.split_once(' ').unwrap_or((&rest, ""));
                     told.checks.extend(name.parse().map(|number| (number, (status.into(), said.into()))));
@@ -82,6 +96,17 @@ pub fn judge(told: Option<&Told>, original: &SystemState, wishes: &BootWishes, r
     rehearsal.check(UNITS);
     if !told.is_whole {
         rehearsal.find(Verdict::Partial, UNITS, "the machine's report", "it breaks off");
+    }
+    for (name, is_there) in &told.network {
+        rehearsal.check(NETWORK);
+        if !is_there {
+            rehearsal.find(
+                Verdict::Partial,
+                NETWORK,
+                name,
+                "the machine does not have it with other network cards",
+            );
+        }
     }
     let is_excused = |unit: &String| {
         wishes.may_fail.iter().any(|one| one == unit || unit.strip_suffix(".service") == Some(one))
@@ -124,6 +149,8 @@ mod tests {
             "failed smartd.service x",
             "failed nas.mount x",
             "offline nas.mount",
+            "has eth0",
+            "lacks 192.0.2.1",
             "check 0 0",
             "check 1 7 refused",
         ];
@@ -135,7 +162,8 @@ mod tests {
         let mut rehearsal = Rehearsal { boot: Some(Boot::default()), ..Rehearsal::default() };
         judge(told.as_ref(), &original, &wishes, &mut rehearsal);
         let found: Vec<_> = rehearsal.findings.iter().map(|one| (one.what.as_str(), one.verdict)).collect();
-        let partial = ["c", "the machine's report", "new.service"].map(|what| (what, Verdict::Partial));
+        let partial =
+            ["c", "the machine's report", "192.0.2.1", "new.service"].map(|what| (what, Verdict::Partial));
         assert_eq!(found, [&[("b", Verdict::Damage)][..], &partial].concat());
         assert_eq!(rehearsal.boot.unwrap().failed_units, ["new.service", "old.service", "smartd.service"]);
     }

@@ -12,6 +12,16 @@ while :; do
 done
 say up "$state"
 
+end=$(($(date +%s) + 60))
+while read -r name; do
+  verdict=has
+  until [ -e "/sys/class/net/$name" ] || ip address | grep -qwF "$name"; do
+    [ "$(date +%s)" -lt "$end" ] || { verdict=lacks && break; }
+    sleep 2
+  done
+  say "$verdict" "$name"
+done < "$own/network"
+
 # A service may need some time after its unit has started.
 number=0
 while [ -e "$own/check-$number" ]; do

@@ -1,8 +1,11 @@
-//! A virtual machine in QEMU, without any network, which is controlled through its monitor (QMP).
+//! A virtual machine in QEMU, whose network cards lead nowhere, and which is controlled through its monitor (QMP).
 //!
 //! Its first serial port is the console, and the second takes the report of the probe. Both go to files.
 
+use std::fs::File;
 use std::io;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -10,6 +13,7 @@ use serde_json::{Value, json};
 
 use crate::base::monitor::Interrupt;
 use crate::drill::error::DrillError;
+use crate::medium::KERNEL;
 use crate::plan::packages::UEFI_FIRMWARE;
 use crate::sys::child::Ending;
 use crate::sys::command::{Input, Invocation};
@@ -20,10 +24,15 @@ use crate::sys::process;
 use crate::system::programs::find_program;
 
 const PROGRAM: &str = "qemu-system-x86_64";
+/// Where Red Hat has it.
+const OTHER_PROGRAM: &str = "/usr/libexec/qemu-kvm";
+/// How often a rescue system can connect to the repository.
+pub const PORTS: usize = 12;
 /// Files in the machine's directory.
 pub const CONSOLE: &str = "console.txt";
 pub const KEYBOARD: &str = "console.socket";
 pub const REPORT: &str = "report.txt";
+pub const WHOLE_INITRD: &str = "initrd.whole";
 const SCREEN: &str = "screen.png";
 
 const SCREEN_MAX_BYTES: u64 = 2 << 20;
@@ -42,13 +51,16 @@ const OVMF: [&str; 5] = [
 pub enum Bus {
     Virtio,
     Sata,
-    Nvme,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Hardware {
     /// Raw images, in the order in which the firmware tries them. The machine writes to them.
     pub disks: Vec<(PathBuf, Bus)>,
+    /// The hardware addresses of its network cards.
+    pub cards: Vec<String>,
+    /// Whether it starts the rescue system in its directory, and has the ports to the repository.
+    pub is_rescue: bool,
     pub is_uefi: bool,
     pub memory_bytes: u64,
 }
@@ -62,6 +74,22 @@ pub fn memory_for(original_bytes: u64) -> u64 {
     original_bytes.min(free.unwrap_or(0u64) * 1024 / 2).max(MEMORY_MIN_BYTES)
 }
 
+pub fn program() -> Option<PathBuf> {
+    find_program(PROGRAM).or_else(|| find_program(OTHER_PROGRAM))
+}
+
+/// The socket of a port to the repository.
+pub fn port(number: usize) -> String {
+    format!("port{number}.socket")
+}
+
+/// Connects to the machine's socket `name`. The path of a socket must be short, and `place` may not be.
+pub fn connect(place: &Path, name: &str) -> Result<UnixStream, DrillError> {
+    File::open(place)
+        .and_then(|place| UnixStream::connect(format!("/proc/self/fd/{}/{name}", place.as_raw_fd())))
+        .map_err(failed)
+}
+
 fn firmware() -> Option<&'static str> {
     OVMF.into_iter().find(|code| Path::new(code).exists())
 }
@@ -69,7 +97,9 @@ fn firmware() -> Option<&'static str> {
 impl Hardware {
     /// What this machine lacks to run it.
     pub fn uninstalled(&self) -> Vec<String> {
-        let programs = [PROGRAM, "setpriv"].into_iter().filter(|program| find_program(program).is_none());
+        let programs = [(PROGRAM, program()), ("setpriv", find_program("setpriv"))]
+            .into_iter()
+            .filter_map(|(name, found)| found.is_none().then_some(name));
         programs
             .chain((self.is_uefi && firmware().is_none()).then_some(UEFI_FIRMWARE))
             .map(str::to_owned)
@@ -84,20 +114,45 @@ impl Hardware {
              -serial file:{REPORT}",
             bare(has_kvm),
             self.memory_bytes >> 20,
-            process::cpus().min(PROCESSORS_MAX),
+            // Emulated processors spin while one of them waits for a core.
+            (process::cpus() / if has_kvm { 1 } else { 2 }).clamp(1, PROCESSORS_MAX),
         );
         if let Some(code) = firmware().filter(|_| self.is_uefi) {
             line += &format!(" -drive if=pflash,format=raw,readonly=on,file={code}");
             line +=
                 &format!(" -drive if=pflash,format=raw,snapshot=on,file={}", code.replace("CODE", "VARS"));
         }
+        for mac in &self.cards {
+            line += &format!(" -device virtio-net-pci,mac={mac},romfile=");
+        }
+        if self.is_rescue {
+            line += &format!(
+                " -no-reboot -kernel {KERNEL} -initrd {WHOLE_INITRD} -device virtio-serial-pci,addr=0x1e"
+            );
+            for name in (0..PORTS).map(port) {
+                line += &format!(
+                    " -chardev socket,id={name},path={name},server=on,wait=off -device virtserialport,chardev={name}"
+                );
+            }
+        }
         let mut words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
+        // Everything in there runs as root, so hardening would only cost time: emulated, half of it.
+        words.extend(
+            self.is_rescue
+                .then(|| {
+                    [
+                        "-append".into(),
+                        "console=ttyS0,115200 quiet mitigations=off norandmaps init_on_alloc=0".into(),
+                    ]
+                })
+                .into_iter()
+                .flatten(),
+        );
         for (number, (image, bus)) in self.disks.iter().enumerate() {
             let file = image.to_string_lossy().replace(',', ",,");
             words.extend(["-drive".into(), format!("if=none,id=d{number},format=raw,cache=unsafe,discard=unmap,detect-zeroes=unmap,file={file}")]);
             let device = match bus {
                 Bus::Virtio => "virtio-blk-pci".to_owned(),
-                Bus::Nvme => "nvme".to_owned(),
                 Bus::Sata => {
                     words.extend(["-device".into(), format!("ahci,id=sata{number}")]);
                     format!("ide-hd,bus=sata{number}.0")
@@ -105,7 +160,7 @@ impl Hardware {
             };
             words.extend([
                 "-device".into(),
-                format!("{device},drive=d{number},serial=drill{number},bootindex={number}"),
+                format!("{device},drive=d{number},serial=drill{number},bootindex={}", number + 1),
             ]);
         }
         words
@@ -114,13 +169,15 @@ impl Hardware {
 
 /// The options of a machine that has nothing but a processor.
 fn bare(has_kvm: bool) -> String {
-    let processor = if has_kvm { "-accel kvm -cpu host" } else { "-accel tcg -cpu max" };
+    // Those three features are slow to emulate.
+    let processor =
+        if has_kvm { "-accel kvm -cpu host" } else { "-accel tcg -cpu max,la57=off,erms=off,smap=off" };
     format!("-no-user-config -nodefaults -nic none -display none {processor}")
 }
 
 /// QEMU with `words`, in the directory `place`. It ends when we do, even if we are killed.
 fn invocation(words: Vec<String>, place: &Path) -> Invocation {
-    let program = find_program(PROGRAM).unwrap_or(PROGRAM.into()).display().to_string();
+    let program = program().unwrap_or(PROGRAM.into()).display().to_string();
     let before = ["--pdeathsig".to_owned(), "KILL".to_owned(), program];
     let mut invocation = Invocation::new("setpriv", before.into_iter().chain(words)).without_secrets();
     invocation.environment.directory = Some(place.to_owned());
@@ -179,9 +236,21 @@ impl Guest {
         }
     }
 
-    /// `running`, `shutdown`, or `io-error` if there is no room for what the machine writes.
-    pub fn state(&mut self) -> Result<String, DrillError> {
-        Ok(self.ask("query-status", json!({}))?["status"].as_str().unwrap_or_default().to_owned())
+    /// Fails if the machine was stopped because there is no room for what it writes.
+    pub fn is_off(&mut self) -> Result<bool, DrillError> {
+        match self.ask("query-status", json!({}))?["status"].as_str() {
+            Some("io-error") => Err(DrillError::Unfit(
+                "there is no room for what the started machine writes; name another --dir".into(),
+            )),
+            state => Ok(state == Some("shutdown")),
+        }
+    }
+
+    /// What the machine has read from its disks and written to them.
+    pub fn disk_traffic_bytes(&mut self) -> Result<u64, DrillError> {
+        let disks = self.ask("query-blockstats", json!({}))?;
+        let both = |disk: &Value| ["rd_bytes", "wr_bytes"].map(|name| disk["stats"][name].as_u64());
+        Ok(disks.as_array().into_iter().flatten().flat_map(both).flatten().sum())
     }
 
     pub fn press_power_button(&mut self) -> Result<(), DrillError> {
@@ -206,10 +275,16 @@ mod tests {
     #[test]
     fn the_machine_has_its_images_and_nothing_else_of_this_one() {
         let disks = vec![("/a,b/0".into(), Bus::Sata), ("/c d/1".into(), Bus::Virtio)];
-        let words = Hardware { disks, is_uefi: false, memory_bytes: 1 << 30 }.words(false);
+        let words = Hardware {
+            disks,
+            cards: vec!["52:54:00:00:00:01".into()],
+            is_rescue: true,
+            ..Hardware::default()
+        }
+        .words(false);
         assert!(
             words.join(" ").contains("-nodefaults -nic none")
-                && !words.iter().any(|word| word.contains("net"))
+                && !words.iter().any(|word| word.contains("netdev") || word == "-net")
         );
         let files: Vec<&str> = words.iter().filter_map(|word| Some(word.split_once(",file=")?.1)).collect();
         assert_eq!(files, ["/a,,b/0", "/c d/1"]);

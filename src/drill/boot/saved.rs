@@ -5,19 +5,15 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::base::monitor::Event;
-use crate::browse::path::SnapPath;
-use crate::browse::reading::root_of;
-use crate::browse::walk::look_up;
 use crate::drill::boot::qemu::{Bus, Hardware, memory_for};
 use crate::drill::boot::{Limits, note, watch};
 use crate::drill::error::DrillError;
-use crate::plan::files::{below, reading};
+use crate::plan::files::{below, entry_at, reading};
 use crate::repo::snapshot::Snapshot;
 use crate::rescue::context::Context;
 use crate::rescue::disks::BOOT;
 use crate::rescue::error::RescueError;
 use crate::rescue::record::{Rehearsal, Verdict};
-use crate::sys::exact_path::bytes_of;
 use crate::sys::file::create_private_dir;
 
 /// Nothing says how much memory the machine of a saved disk had.
@@ -30,11 +26,7 @@ const HEAD_BYTES: usize = 34 * 512;
 /// The sources of `snapshot` that are disks.
 pub fn disks_of(context: &Context<'_>, snapshot: &Snapshot) -> Vec<PathBuf> {
     let reading = reading(context.indexed, context.interrupt);
-    let is_disk = |path: &PathBuf| {
-        let entry =
-            root_of(snapshot).and_then(|root| look_up(&reading, &root, &SnapPath::parse(bytes_of(path))?));
-        entry.is_ok_and(|entry| entry.is_some_and(|entry| entry.is_disk()))
-    };
+    let is_disk = |path: &PathBuf| entry_at(&reading, snapshot, path).is_some_and(|entry| entry.is_disk());
     snapshot.source_paths().into_iter().filter(is_disk).collect()
 }
 
@@ -75,6 +67,7 @@ pub fn start(
             disks: images.iter().map(|image| (image.clone(), bus)).collect(),
             is_uefi,
             memory_bytes,
+            ..Hardware::default()
         };
         let programs = hardware.uninstalled();
         if !programs.is_empty() {

@@ -6,8 +6,6 @@
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
-use std::os::fd::AsRawFd as _;
-use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -19,13 +17,13 @@ use crate::base::monitor::Interrupt;
 use crate::base::secret::SecretText;
 use crate::drill::boot::Limits;
 use crate::drill::boot::probe::Told;
-use crate::drill::boot::qemu::{CONSOLE, Guest, Hardware, KEYBOARD, REPORT};
+use crate::drill::boot::qemu::{CONSOLE, Guest, Hardware, KEYBOARD, REPORT, connect};
 use crate::drill::error::DrillError;
 use crate::plan::error::PlanError;
 use crate::rescue::record::Boot;
 use crate::text::format;
 
-const PACE: Duration = Duration::from_secs(1);
+pub const PACE: Duration = Duration::from_secs(1);
 /// The time to come up, with KVM and without.
 const LIMITS: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(1800));
 /// How long the screen must show nothing new before the power button is pressed.
@@ -93,8 +91,7 @@ pub fn boot(
         }
         let (console, told) = (tail(&place.join(CONSOLE)), Told::parse(&tail(&place.join(REPORT))));
         up = up.or(told.as_ref().map(|_| Instant::now()));
-        let state = watch.guest.state()?;
-        if state == "shutdown" {
+        if watch.guest.is_off()? {
             let Some((at, screen)) = watch.pressed.take() else {
                 break Err("it has switched itself off".to_owned());
             };
@@ -103,11 +100,6 @@ pub fn boot(
         }
         watch.look(!has_probe)?;
         match (told, up) {
-            _ if state == "io-error" => {
-                return Err(DrillError::Unfit(
-                    "there is no room for what the started machine writes; name another --dir".into(),
-                ));
-            }
             (Some(told), Some(up)) if told.is_whole || up.elapsed() > limit => {
                 break Ok("systemd has finished its start");
             }
@@ -163,20 +155,16 @@ impl Watch<'_> {
             return;
         }
         let line = format!("{}\n", passphrases[self.typed.1 % passphrases.len()].expose());
-        // The path of a socket must be short.
-        let typed = File::open(self.place).and_then(|directory| {
-            let mut keyboard =
-                UnixStream::connect(format!("/proc/self/fd/{}/{KEYBOARD}", directory.as_raw_fd()))?;
-            keyboard.write_all(line.as_bytes()).map(|()| sleep(PACE))
-        });
-        if typed.is_ok() {
+        if connect(self.place, KEYBOARD)
+            .is_ok_and(|mut keyboard| keyboard.write_all(line.as_bytes()).map(|()| sleep(PACE)).is_ok())
+        {
             self.typed = (tail(&self.place.join(CONSOLE)).len(), self.typed.1 + 1);
         }
     }
 }
 
 /// The end of what a serial port has written to `file`, as plain lines.
-fn tail(file: &Path) -> String {
+pub fn tail(file: &Path) -> String {
     let mut bytes = Vec::new();
     // A port that has written nothing may have no file.
     let _ = File::open(file).and_then(|mut file| {

@@ -1,14 +1,14 @@
 //! Executes one step.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use crate::base::error_kind::chain;
 use crate::plan::apply::commands::{self, Runner};
 use crate::plan::apply::log::{Completion, Line};
 use crate::plan::apply::shared::Shared;
-use crate::plan::apply::{keep, probes};
+use crate::plan::apply::{keep, probes, rebuilt};
 use crate::plan::artefact::{Files, Step, Work};
 use crate::plan::build::forecast::{load_of, place_of};
 use crate::plan::disks::BegunDisk;
@@ -34,11 +34,12 @@ use crate::sys::parallel::lock;
 use crate::sys::process::boot_id;
 use crate::sys::target::{Target, TargetDir};
 use crate::system::action::{Action, Check, CommandLine, Operation, Place, Stage, TargetDisk};
-use crate::system::rebuild::inspect::Inspection;
 use crate::text::format::counted;
 
 /// Maximum failed files listed by name.
 const LISTED_MAX: usize = 5;
+/// Held while a step replaces a file. Steps run in parallel, but several may edit one file, and all drafts have one name.
+static EDITING: Mutex<()> = Mutex::new(());
 
 /// How a step was completed and how much work it took.
 pub struct StepResult {
@@ -112,16 +113,23 @@ impl Shared<'_> {
             }
             Operation::Attach(target) => self.attach(target)?,
             Operation::WriteFile { root, path, contents, mode } => {
+                let _alone = lock(&EDITING);
                 if let Some((directory, name)) = place_of_file(root, path, true)? {
                     directory.replace_file(name, contents.as_bytes(), *mode, None)?;
                 }
             }
             Operation::RewriteFile { root, path, rewrite } => {
+                let _alone = lock(&EDITING);
                 if let Some((directory, name)) = place_of_file(root, path, false)? {
                     directory.change_file(name, |old| rewrite.apply(old))?;
                 }
             }
-            Operation::Inspect(inspection) => self.inspect(step, inspection)?,
+            Operation::Inspect(inspection) => {
+                self.fall_short(step, &rebuilt::inspect(&self.outside(Some(step)), inspection)?)?
+            }
+            Operation::RestoreDisk { path, node } => {
+                self.fall_short(step, &rebuilt::fill(&self.outside(Some(step)), path, node)?)?
+            }
             Operation::RestoreFiles { target, include } => {
                 // The search for these files passes Lifeboat's own directories, which needs no warning.
                 let own = self.context.safeguards.protected.left_alone();
@@ -137,16 +145,18 @@ impl Shared<'_> {
         Ok(Completion::Now)
     }
 
-    fn inspect(&self, step: &Step, inspection: &Inspection) -> Result<(), StepError> {
-        let (runner, mut probed) = (self.outside(Some(step)), String::new());
-        for node in &inspection.nodes {
-            // One at a time: blkid stops at a device that holds nothing.
-            probed.push_str(&runner.run(&CommandLine::new(["blkid", "-p", "-o", "export", node]))?.text());
+    /// Records that `step` has done what it could, and why that is not all.
+    fn fall_short(&self, step: &Step, flaws: &[String]) -> Result<(), StepError> {
+        if flaws.is_empty() {
+            return Ok(());
         }
-        match inspection.faults(&probed).join("; ") {
-            faults if faults.is_empty() => Ok(()),
-            faults => Err(StepError::failed(format!("the machine would not start: {faults}"))),
-        }
+        flaws.iter().for_each(|flaw| self.context.operator.note(&format!("{}: {flaw}", step.id)));
+        self.note_incomplete(step, flaws.len() as u64, Some(flaws.join("; ")))
+    }
+
+    fn note_incomplete(&self, step: &Step, entries: u64, why: Option<String>) -> Result<(), StepError> {
+        lock(&self.incomplete).insert(step.id.clone(), why.clone());
+        Ok(self.note(&Line::Incomplete { step: step.id.clone(), entries, why })?)
     }
 
     /// Passes a step of a database to the executor that `database restore` uses too.
@@ -169,8 +179,7 @@ impl Shared<'_> {
         };
         if let Some(flaw) = flaw {
             context.operator.note(&format!("{}: {flaw}", step.id));
-            lock(&self.incomplete).insert(step.id.clone());
-            self.note(&Line::Incomplete { step: step.id.clone(), entries: 1 })?;
+            self.note_incomplete(step, 1, None)?;
         }
         self.sync(action)?;
         Ok(Completion::Now)
@@ -354,8 +363,7 @@ impl Shared<'_> {
         }
         let entries = summary.incomplete_count + files.unfilled.len() as u64;
         if entries > 0 {
-            lock(&self.incomplete).insert(step.id.clone());
-            self.note(&Line::Incomplete { step: step.id.clone(), entries })?;
+            self.note_incomplete(step, entries, None)?;
         }
         Ok(Load {
             bytes: counts.restore_bytes,

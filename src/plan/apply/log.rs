@@ -1,6 +1,6 @@
 //! The journal of a run: intents, outcomes, and the steps that an interrupted run left in doubt.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
@@ -64,7 +64,12 @@ pub enum Line {
         observation: Option<Observation>,
     },
     /// A step restored everything that it could, but some entries differ from the snapshot.
-    Incomplete { step: String, entries: u64 },
+    Incomplete {
+        step: String,
+        entries: u64,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        why: Option<String>,
+    },
     Failed {
         step: String,
         attempt: u32,
@@ -116,7 +121,7 @@ pub struct Past {
     pub disks: BTreeMap<String, BegunDisk>,
     pub observations: Vec<Observation>,
     /// The steps that could not restore every entry exactly.
-    pub incomplete: BTreeSet<String>,
+    pub incomplete: BTreeMap<String, Option<String>>,
     pub is_over: bool,
     /// The last name given with `--once`.
     pub once: Option<String>,
@@ -172,7 +177,7 @@ impl Past {
                 (known.in_doubt, known.attempts, known.why) = (false, attempt, Some(why));
                 known.lost_seconds += seconds;
             }
-            Line::Incomplete { step, .. } => _ = self.incomplete.insert(step),
+            Line::Incomplete { step, why, .. } => _ = self.incomplete.insert(step, why),
             Line::End { .. } => self.is_over = true,
         }
         Ok(())

@@ -19,6 +19,7 @@ pub mod evidence;
 pub mod keep;
 pub mod log;
 pub mod probes;
+mod rebuilt;
 pub mod record;
 pub mod release;
 pub mod schedule;

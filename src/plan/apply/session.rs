@@ -439,7 +439,9 @@ impl<'a> Session<'a> {
         let nothing = Known::default();
         let known = self.progress.known.get(&step.id).unwrap_or(&nothing);
         let (state, why) = match (&known.done, self.progress.endings.get(&step.id)) {
-            (Some((Completion::Now, _)), _) => (StepState::Done, None),
+            (Some((Completion::Now, _)), _) => {
+                (StepState::Done, self.past.incomplete.get(&step.id).cloned().flatten())
+            }
             (Some((Completion::Already, _)), _) => (StepState::Already, None),
             (Some((Completion::Assumed, _)), _) => (StepState::Assumed, None),
             (None, Some(Ending::Failed(why))) => (StepState::Failed, Some(why.clone())),
@@ -489,7 +491,7 @@ impl<'a> Session<'a> {
             Some(Ending::Failed(_)) => true,
             // Without a failure, the step is only held up by one that waits for the user.
             Some(Ending::Skipped(_)) => endings.values().any(|one| matches!(one, Ending::Failed(_))),
-            _ => self.past.incomplete.contains(*id),
+            _ => self.past.incomplete.contains_key(*id),
         };
         verdicts.retain_mut(|verdict| {
             let ids = steps_of(verdict.component.as_ref());

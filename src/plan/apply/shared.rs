@@ -25,7 +25,7 @@ pub struct Shared<'a> {
     /// The target disks that any session of this run has started to overwrite, keyed by name.
     pub begun_disks: Mutex<BTreeMap<String, BegunDisk>>,
     /// The steps of this session that could not restore every entry exactly.
-    pub incomplete: Mutex<BTreeSet<String>>,
+    pub incomplete: Mutex<BTreeMap<String, Option<String>>>,
     /// The steps that `--repeat` selects.
     pub repeat: BTreeSet<String>,
     /// The durable journal of intents and outcomes.

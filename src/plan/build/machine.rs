@@ -14,9 +14,12 @@ use crate::plan::build::component::ComponentContext;
 use crate::plan::disks;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{Component, DiskFile, DiskName, PlanFile, TargetKind};
+use crate::plan::files::entry_at;
 use crate::plan::files::reading;
+use crate::plan::present;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::tree::EntryKind;
 use crate::sys::disk;
 use crate::sys::mounts::can_mount;
 use crate::system::action::{Action, CommandLine, DiskIdentity, Operation, Place, Stage, TargetDisk};
@@ -27,7 +30,11 @@ use crate::system::model::containers::Engine;
 use crate::system::model::{DIRECTORY, FILE_NAME, SystemState};
 use crate::system::rebuild::bare_metal::{self, captured_disk};
 use crate::system::rebuild::converge::{self, Converge};
-use crate::system::rebuild::request::{BareMetal, Identity, InterfaceHere, Mapped, Options, Room};
+use crate::system::rebuild::hardware::Comparison;
+use crate::system::rebuild::mounts;
+use crate::system::rebuild::request::{
+    BareMetal, Bind, Identity, InterfaceHere, Mapped, Options, Room, Unmounted,
+};
 
 /// The message for a snapshot without system state.
 const NO_STATE: &str = "the snapshot has no system state; back up with `lifeboat backup --system`";
@@ -46,6 +53,10 @@ pub struct Machine {
     pub disks: Vec<Disk>,
     pub found: BTreeMap<String, DiskFound>,
     pub warnings: Vec<String>,
+    pub hardware: Comparison,
+    /// The directories that it showed in a second place.
+    pub doubles: Vec<Bind>,
+    pub unmounted: Vec<Unmounted>,
 }
 
 /// The stage for a component kind, if that kind consists of actions.
@@ -114,11 +125,23 @@ impl Machine {
         for disk in &machine.disks {
             disks::expect_unused(&disk.disk.place, &target.root, &context.safeguards.protected.in_use())?;
         }
-        let options = options(file, &target.protect);
+        let reading = reading(context.indexed, context.interrupt);
+        let is_directory = |path: &str| {
+            entry_at(&reading, snapshot, path.as_ref()).is_some_and(|entry| entry.kind == EntryKind::Dir)
+        };
+        machine.doubles = mounts::binds(&state.storage);
+        machine.doubles.retain(|bind| is_directory(&bind.source) || is_directory(&bind.target));
+        let nodes = machine
+            .found
+            .iter()
+            .filter_map(|(name, found)| Some((name.clone(), found.identity.path.clone()?)));
+        let present = present::look(nodes.collect(), context.interrupt);
+        let options = Options { present, binds: machine.doubles.clone(), ..options(file, &target.protect) };
         let asked = BareMetal { state: &state, disks: &mapped, root: &target.root, options: &options };
         let rebuild = bare_metal::plan(&asked).map_err(|error| fault("disks", chain(&error)))?;
         expect_drivers(&rebuild.actions)?;
         (machine.actions, machine.points, machine.binds) = (rebuild.actions, rebuild.points, rebuild.binds);
+        (machine.hardware, machine.unmounted) = (rebuild.hardware, rebuild.unmounted);
         machine.warnings.extend(rebuild.warnings);
         Ok(machine)
     }
@@ -426,6 +449,7 @@ fn options(file: &PlanFile, protected: &[DiskIdentity]) -> Options {
             .map(|one| InterfaceHere { name: one.name.clone(), mac: one.mac.clone() })
             .collect(),
         protected: protected.to_vec(),
+        ..Options::default()
     }
 }
 

@@ -7,6 +7,7 @@ pub mod filling;
 pub mod forecast;
 pub mod graph;
 pub mod machine;
+pub mod placing;
 pub mod sql;
 pub mod steps;
 
@@ -97,13 +98,20 @@ pub fn build(context: &Context<'_>) -> Result<Plan, PlanError> {
         after.extend(graph::awaited(&steps, &needs, name));
         let component_context =
             ComponentContext { file, root: &target.root, name, component, snapshot: snapshot.id, after };
-        let mut made = make(context, &component_context, snapshot, (&machine, &mut servers), &steps)?;
+        let mut made = placing::volumes(context, &machine, snapshot, &component_context);
+        let narrowed = placing::narrow(context, &machine, snapshot, component);
+        let component_context =
+            ComponentContext { component: narrowed.as_ref().unwrap_or(component), ..component_context };
+        if narrowed.is_some() {
+            made.extend(make(context, &component_context, snapshot, (&machine, &mut servers), &steps)?);
+        }
         for step in &mut made {
             shortfalls.extend(measured(context, step, &component_context, snapshot, &steps)?);
         }
         steps.extend(made);
-        let checks = component_context.verifications(&steps, &servers)?;
-        steps.extend(checks);
+        if narrowed.is_some() {
+            steps.extend(component_context.verifications(&steps, &servers)?);
+        }
         parts.push(Part {
             name: name.clone(),
             kind: component.kind.clone(),
@@ -139,7 +147,16 @@ pub fn build(context: &Context<'_>) -> Result<Plan, PlanError> {
     };
     let missing = tools.into_iter().filter(|(_, hash)| hash.is_none()).map(|(name, _)| name).collect();
     let mut forecast = forecast::forecast(context, &content, missing)?;
-    forecast.warnings.extend(machine.warnings.into_iter().chain(empty.warnings));
+    forecast.warnings.extend(placing::unfilled(&machine, &content.steps));
+    let kept = machine
+        .hardware
+        .kept
+        .iter()
+        .map(|point| format!("{point} has survived, and stays as it is: nothing is restored to it"));
+    forecast.warnings.extend(
+        machine.warnings.into_iter().chain(empty.warnings).chain(kept).chain(machine.hardware.lacks.clone()),
+    );
+    forecast.hardware = machine.hardware;
     forecast.missing += empty.missing;
     shortfalls.into_iter().for_each(|shortfall| shortfall.note(&mut forecast));
     Plan::new(content, forecast)

@@ -1,6 +1,7 @@
 //! `drill --boot`: picks the hosts and saved disks that can be started, and what is checked inside.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::app::choosing;
 use crate::app::context::Context;
@@ -35,7 +36,7 @@ pub fn rehearse(
     let is_chosen =
         |one: &Snapshot| newest.iter().any(|new| series(new) == series(one) && one.time <= new.time);
     snapshot_list.snapshots.retain(is_chosen);
-    let limits = Limits { memory_bytes: request.memory, time: request.boot_timeout };
+    let limits = Limits { memory_bytes: request.memory, time: request.boot_timeout, before: None };
     let mut by_host: BTreeMap<String, Vec<Job<'_>>> = BTreeMap::new();
     let (mut rehearsals, mut passed) = (Vec::new(), Vec::new());
     for job in jobs(&snapshot_list, &reading(rehearsing.indexed, rehearsing.interrupt), context.clock.now()) {
@@ -69,6 +70,9 @@ pub fn rehearse(
             continue;
         }
         let original = Original::find(rehearsing, name, jobs)?;
+        // The store's clock may be a little ahead.
+        let stored = jobs.iter().map(|job| job.newest.finished.plus(Duration::from_secs(300))).max();
+        let limits = Limits { before: stored.filter(|_| request.random), ..limits.clone() };
         let place = rehearsing.scratch.join(rehearsals.len().to_string());
         match boot::rehearse(rehearsing, &original, (&wishes(request, &original, context)?, &limits), &place)
         {

@@ -147,6 +147,11 @@ pub fn after_rebuild(
     {
         text.push_str(&format!("\n  lifeboat rescue {} --target / --replace", shell(&job.name)));
     }
+    if text.contains('\n') && drill.rehearsals.iter().any(|job| !job.survived.is_empty()) {
+        text.push_str(
+            "\nLeave out what is on a disk that has survived: these commands would replace its newer data.",
+        );
+    }
     context.output.note(&text.replacen('\n', "; then restore what is missing:\n", 1));
 }
 

@@ -9,14 +9,16 @@ use crate::drill::record::Drill;
 use crate::plan::apply::cut_off::cut_off;
 use crate::plan::artefact::Plan;
 use crate::plan::error::PlanError;
+use crate::plan::present;
 use crate::plan::saved;
 use crate::recovery::rescue::ask::Asked;
-use crate::recovery::rescue::{Request, damaged, hosts, show};
+use crate::recovery::rescue::{Request, damaged, hosts, pick, show};
 use crate::repo::read::IndexedRepository;
 use crate::rescue;
 use crate::rescue::disks::run::{End, execute};
 use crate::rescue::disks::{Original, mapping};
 use crate::rescue::error::RescueError;
+use crate::rescue::record::Verdict;
 use crate::rescue::state::Rescue;
 use crate::system::action::Place;
 use crate::text::{escape, format};
@@ -43,8 +45,21 @@ pub fn rebuild(
         let host = match open_plan(rescue, &state_dir) {
             Some(plan) => original.host(preparing, &rescue.disks.join(", "), Some(plan)),
             None => {
-                let disks = mapping::of(&original.state, &rescue.disks, request.size, request.wipe)?;
-                original.prepare(preparing, (&disks, &rescue.target), &[], Vec::new()).map_err(with_hint)?
+                let (state, here) = (&original.state, present::cards());
+                let mut cards = request
+                    .card
+                    .iter()
+                    .map(|typed| mapping::card(state, typed, &here))
+                    .collect::<Result<Vec<_>, _>>()?;
+                let disks = if rescue.disks == [mapping::ASK] {
+                    pick::cards(state, &here, &mut cards, context)?;
+                    pick::disks(state, context)?
+                } else {
+                    mapping::of(state, &rescue.disks, request.size, request.wipe)?
+                };
+                original
+                    .prepare(preparing, (&disks, &cards, &rescue.target), request.then.as_deref())
+                    .map_err(with_hint)?
             }
         };
         Ok((original, host))
@@ -59,8 +74,10 @@ pub fn rebuild(
     damaged::note(&mut all, &damaged, asked);
     let Some(plan) = &all[0].plan else { return Err(Failure::usage("there is nothing to restore")) };
     show::plan(&targets(plan), &all, &[plan], context)?;
+    show::hardware(&plan.forecast.hardware, context)?;
     plan.forecast.warnings.iter().for_each(|warning| context.output.warning(&escape::text(warning)));
-    hosts::expect_room(&[plan])?;
+    hosts::expect_room(&[plan])
+        .map_err(|failure| failure.hint("take a larger disk, or for an image another directory"))?;
     saved::put(&state_dir, plan)?;
     if request.dry_run {
         return Ok(None);
@@ -82,6 +99,12 @@ pub fn rebuild(
         End::Built => {}
         End::Failed(why) => return Err(Failure::new(ErrorKind::Failed, why).hint(again)),
         End::Waiting(why) => return Err(Failure::new(ErrorKind::Waiting, why).hint(again)),
+    }
+    if let Some(own) =
+        original.own(&mut all[0].jobs).filter(|own| rescue.before.is_some() && !own.survived.is_empty())
+    {
+        let why = "it has survived, and was not put back to the time of --before; for that, rebuild on its disk too, with --wipe";
+        own.find(Verdict::Partial, "disks", own.survived.join(", "), why);
     }
     let all_seconds = context.clock.now().seconds.saturating_sub(rescue.began.seconds) as f64;
     all[0].jobs.iter_mut().for_each(|job| job.rto_seconds = job.rto_seconds.max(all_seconds));

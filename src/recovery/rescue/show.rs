@@ -13,6 +13,7 @@ use crate::plan::forecast::Space;
 use crate::rescue::host::Host;
 use crate::rescue::record::{Problem, Rehearsal, Tested, Verdict};
 use crate::sys::clock::SystemClock;
+use crate::system::rebuild::hardware::Comparison;
 use crate::text::escape;
 use crate::text::format;
 use crate::text::table::Table;
@@ -73,6 +74,21 @@ pub fn plan(target: &str, hosts: &[Host], plans: &[&Plan], context: &Context) ->
         format!("{word}   {name}: {what}: {}\n", escape::text(&one.why))
     }));
     output.text(&text).map(drop)
+}
+
+/// Prints the old machine against the new one. No cell is shortened: a rescue's console is narrow, and every digit counts.
+pub fn hardware(comparison: &Comparison, context: &Context) -> Result<(), Failure> {
+    let mut table = Table::of("PART  OLD  NEW");
+    comparison
+        .rows
+        .iter()
+        .for_each(|row| table.row([&row.part, &row.old, &row.new].map(|cell| escape::text(cell))));
+    let text = table.render(None, context.output.style);
+    if context.output.json {
+        context.output.note(text.trim_end());
+        return Ok(());
+    }
+    context.output.text(&format!("\n{text}\n")).map(drop)
 }
 
 /// The row of `job` for one of its snapshots.

@@ -1,8 +1,8 @@
-//! Decides which new disk takes the place of which old one.
+//! Decides which new disk takes the place of which old one, and reads what the user says about cards.
 
 use std::path::Path;
 
-use crate::plan::file::model::{DiskFile, DiskName};
+use crate::plan::file::model::{DiskFile, DiskName, InterfaceFile};
 use crate::plan::init::is_own;
 use crate::rescue::error::RescueError;
 use crate::sys::file::absolute;
@@ -10,7 +10,11 @@ use crate::system::action::DiskIdentity;
 use crate::system::model::SystemState;
 use crate::system::model::storage::{Device, DeviceKind, Disk};
 use crate::system::rebuild::bare_metal::identity_of;
+use crate::system::rebuild::hardware::Card;
 use crate::text::format::size;
+
+/// Stands for the disks that the user picks from a list.
+pub const ASK: &str = "ask";
 
 /// The disks that belong to the machine; those with `/` come first.
 pub fn own(state: &SystemState) -> Vec<(&Device, &Disk)> {
@@ -30,6 +34,9 @@ pub fn own(state: &SystemState) -> Vec<(&Device, &Disk)> {
 
 /// Reads `[OLD=]NEW`, and spells it so that it means the same in any directory.
 pub fn spell(typed: &str) -> Result<String, String> {
+    if typed == ASK {
+        return Ok(ASK.into());
+    }
     let (old, new) = split(typed);
     let new = match new.split_once(':') {
         Some(("image", "")) => return Err("an image is named as image:FILE".into()),
@@ -77,6 +84,27 @@ pub fn of(
         mapped.push(DiskFile { from: DiskName::Device(identity_of(device, disk)), to, size, wipe });
     }
     Ok(mapped)
+}
+
+/// Reads `OLD=NEW`, where the new card is a hardware address, or the name of one of those `here`.
+pub fn card(state: &SystemState, typed: &str, here: &[Card]) -> Result<InterfaceFile, RescueError> {
+    let (old, new) = typed.split_once('=').unwrap_or((typed, ""));
+    let had = state.network.interfaces.iter().filter(|one| one.card_address().is_some());
+    let had: Vec<&str> = had.map(|one| one.name.as_str()).collect();
+    let is_address = new.len() == 17
+        && new.split(':').all(|pair| pair.len() == 2 && pair.chars().all(|c| c.is_ascii_hexdigit()));
+    let mac = here
+        .iter()
+        .find(|one| one.name == new)
+        .map(|one| one.mac.clone())
+        .or(is_address.then(|| new.to_lowercase()));
+    mac.filter(|_| had.contains(&old)).map(|mac| InterfaceFile { name: old.into(), mac }).ok_or_else(|| {
+        let has: String = here.iter().map(|one| format!(", or {}", one.name)).collect();
+        RescueError::Unfit(format!(
+            "--card {typed} is not OLD=NEW: the old cards are [{}]; a new one is a hardware address{has}",
+            had.join(", ")
+        ))
+    })
 }
 
 fn describe(disks: &[(&Device, &Disk)]) -> String {

@@ -1,9 +1,11 @@
 //! Runs the plan of a rebuild, and turns its record into the results of the host's jobs.
 
+use crate::database::manifest::OUTER_DIRECTORIES;
 use crate::database::resident::Resident;
 use crate::plan::apply::context::Options;
 use crate::plan::apply::record::{Outcome, RunRecord, StepState};
 use crate::plan::artefact::{Plan, Step, Work};
+use crate::plan::build::placing::{disk_of, has_survived};
 use crate::plan::init::databases::{is_loaded_in_rebuild, options_after_rebuild};
 use crate::repo::snapshot::attachment::KIND_DATABASE;
 use crate::rescue::context::Context;
@@ -57,6 +59,8 @@ pub fn execute(
     }
     original.note_limits(plan, &mut host.jobs);
     for job in &mut host.jobs {
+        job.survived.clone_from(&plan.forecast.hardware.kept);
+        note_disks(original, plan, job);
         take_times(&record, job);
         judge_dumps(plan, &record, job);
         note_dumps(original, plan, job);
@@ -92,19 +96,25 @@ fn note_files(
     jobs: &mut [Rehearsal],
 ) {
     for (step, known) in plan.content.steps.iter().zip(&record.steps) {
-        let Work::Files(files) = &step.work else { continue };
         let of = |id| jobs.iter().position(|job| job.uses(id));
         let Some(job) = of(step.snapshot).or(of(original.snapshot.id)).map(|at| &mut jobs[at]) else {
             continue;
         };
+        if let Some(flaws) = known.why.as_ref().filter(|_| known.state == StepState::Done) {
+            job.find(Verdict::Partial, "disks", &step.title, flaws);
+            continue;
+        }
+        if !matches!(step.work, Work::Files(_)) && disk_of(step).is_none() {
+            continue;
+        }
         if known.state == StepState::Assumed {
             let why = lacks.iter().find(|(id, _)| *id == step.id).map(|(_, why)| why.as_str());
             job.find(Verdict::Damage, FILES, &step.title, why.unwrap_or("it has failed in an earlier run"));
             continue;
         }
         job.check(FILES);
-        job.compared.files += files.amount.files;
-        job.compared.bytes += files.amount.bytes;
+        job.compared.files += step.amount().files;
+        job.compared.bytes += step.amount().bytes;
     }
     let is_explained = jobs.iter().any(|job| job.verdict() >= Verdict::Partial);
     if let Some(own) = original.own(jobs).filter(|_| record.outcome != Outcome::Done && !is_explained) {
@@ -117,6 +127,23 @@ fn note_files(
     }
 }
 
+/// Reports the saved disks for which the rebuild has made no device.
+fn note_disks(original: &Original<'_>, plan: &Plan, job: &mut Rehearsal) {
+    for part in original.jobs.iter().flat_map(|job| &job.parts) {
+        let is_left = |source: &&String| {
+            source.starts_with("/dev/")
+                && plan.content.steps.iter().filter_map(disk_of).all(|(path, _)| path != *source)
+        };
+        for source in Vec::from_iter(part.sources.iter().filter(is_left).filter(|_| job.uses(part.id))) {
+            let why = format!(
+                "it is not on the new disks; if it was lost: lifeboat restore {}:{source} --to-device DEVICE",
+                part.id.short()
+            );
+            job.find(Verdict::Partial, "disks", source, why);
+        }
+    }
+}
+
 /// Reports the databases that the rebuilt machine does not have.
 fn note_dumps(original: &Original<'_>, plan: &Plan, job: &mut Rehearsal) {
     for part in original.jobs.iter().flat_map(|job| &job.parts) {
@@ -126,7 +153,14 @@ fn note_dumps(original: &Original<'_>, plan: &Plan, job: &mut Rehearsal) {
             if !job.uses(part.id) || job.findings.iter().any(|finding| finding.is_about(&dump.name)) {
                 continue;
             }
-            if !is_loaded_in_rebuild(dump) || !plan.content.steps.iter().any(is_its) {
+            let (hardware, outer) = (&plan.forecast.hardware, dump.details.get(OUTER_DIRECTORIES));
+            let is_kept = has_survived(dump, hardware);
+            if outer.iter().flat_map(|all| all.lines()).any(|path| hardware.keeps(path) != is_kept) {
+                let why = "only a part of its files has survived, so its server will not work: make that anew, and load the dump";
+                job.leave_out(&dump.name, why, Problem::Other);
+            } else if is_kept {
+                job.not_compared.push(format!("database {}, which has survived", dump.name));
+            } else if !is_loaded_in_rebuild(dump) || !plan.content.steps.iter().any(is_its) {
                 let problem = Problem::AfterBoot { snapshot: part.id, options: options_after_rebuild(dump) };
                 job.leave_out(&dump.name, "it can only be restored once the machine has started", problem);
             } else if let Some(only) = dump.details.get("only").filter(|_| Resident::of(dump, "/").is_some())

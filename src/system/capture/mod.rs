@@ -38,6 +38,8 @@ use crate::base::time::Timestamp;
 use crate::sys::error::SysResult;
 use crate::system::capture::machine::{Live, Machine};
 use crate::system::capture::probe::{Kept, Probe};
+use crate::system::model::boot::Boot;
+use crate::system::model::network::Network;
 use crate::system::model::storage::{DeviceKind, Storage};
 use crate::system::model::{CollectorReport, Outcome, SCHEMA, SystemState};
 
@@ -128,12 +130,27 @@ pub fn capture(options: &Options, interrupt: &Interrupt, monitor: &dyn Monitor) 
 
 /// The devices and mounts of the running system, in a fraction of a second.
 pub fn storage_in_brief(interrupt: &Interrupt) -> Storage {
-    let Ok(machine) = Live::open(Path::new("/")) else { return Storage::default() };
-    storage::collect_in_brief(&mut Probe::new(
-        Arc::new(machine),
-        interrupt.clone(),
-        Instant::now() + TIME_LIMIT,
-    ))
+    section(storage::collect_in_brief, interrupt)
+}
+
+/// Those with the details of their contents. `probed` is what `blkid -p -o export` says of devices that were just made, of which
+/// udev and the cache of blkid may know an earlier state.
+pub fn storage_now(probed: &str, interrupt: &Interrupt) -> Storage {
+    section(|probe| storage::collect_knowing(probe, probed), interrupt)
+}
+
+/// The interfaces and routes of the running system.
+pub fn network_in_brief(interrupt: &Interrupt) -> Network {
+    section(network::collect_in_brief, interrupt)
+}
+
+pub fn boot_now(interrupt: &Interrupt) -> Boot {
+    section(boot::collect, interrupt)
+}
+
+fn section<T: Default>(collect: impl FnOnce(&mut Probe) -> T, interrupt: &Interrupt) -> T {
+    let Ok(machine) = Live::open(Path::new("/")) else { return T::default() };
+    collect(&mut Probe::new(Arc::new(machine), interrupt.clone(), Instant::now() + TIME_LIMIT))
 }
 
 pub fn capture_machine(

@@ -45,6 +45,12 @@ pub fn collect(probe: &mut Probe) -> Network {
     network
 }
 
+pub fn collect_in_brief(probe: &mut Probe) -> Network {
+    let mut network = Network::default();
+    read_kernel(probe, &mut network);
+    network
+}
+
 /// Checks for the manager's program, because removed packages leave their directories behind.
 fn is_used(probe: &Probe, manager: &str) -> bool {
     let programs: &[&str] = match manager {

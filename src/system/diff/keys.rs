@@ -59,7 +59,7 @@ const SETS: [&str; 9] = [
 ];
 
 /// Paths that are not compared, with the reason.
-const IGNORED: [(&str, &str); 16] = [
+const IGNORED: [(&str, &str); 18] = [
     ("schema", "both are of the one that is read"),
     ("captured", "the time of the capture"),
     ("tool", "who looked"),
@@ -69,6 +69,8 @@ const IGNORED: [(&str, &str); 16] = [
     ("files.size_bytes", "the hash shows changes"),
     ("files.is_cut", "the hash shows changes"),
     ("files.is_secret", "what lifeboat thinks of it"),
+    ("storage.devices.kind.used_bytes", "changes all the time"),
+    ("storage.devices.kind.metadata_bytes", "grows with the pool"),
     ("storage.devices.content.used_bytes", "changes all the time"),
     ("storage.devices.content.used_inodes", "changes all the time"),
     ("storage.devices.content.dump", "a text of what is compared field by field, with kernel names in it"),

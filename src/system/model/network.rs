@@ -133,3 +133,63 @@ pub struct Firewall {
     /// Like `iptables`, but from `ip6tables-save`.
     pub ip6tables: Option<String>,
 }
+
+impl Address {
+    /// Whether the machine's own configuration has set it.
+    pub fn is_fixed(&self) -> bool {
+        self.scope == "global" && !self.is_dynamic
+    }
+
+    /// As in `192.0.2.10/24`.
+    pub fn with_prefix(&self) -> String {
+        format!("{}/{}", self.address, self.prefix)
+    }
+}
+
+impl Interface {
+    /// The address that a network card was made with; `None` for any other interface.
+    pub fn card_address(&self) -> Option<&str> {
+        self.permanent_mac
+            .as_deref()
+            .or(self.mac.as_deref())
+            .filter(|_| self.link_type == "ether" && self.kind.is_none())
+    }
+}
+
+impl Network {
+    /// `top`, and the bonds, VLANs and cards below it.
+    pub fn stack_of<'a>(&'a self, top: &'a Interface) -> Vec<&'a Interface> {
+        let mut found = vec![top];
+        while let Some(next) = self.interfaces.iter().find(|one| {
+            let is_above = |known: &&Interface| {
+                one.master.as_ref() == Some(&known.name) || known.link.as_ref() == Some(&one.name)
+            };
+            found.iter().any(is_above) && found.iter().all(|known| known.name != one.name)
+        }) {
+            found.push(next);
+        }
+        found
+    }
+
+    /// The interfaces that have an address and lead to a card. That with the default route comes first.
+    pub fn connected(&self) -> Vec<&Interface> {
+        let is_connected = |one: &&Interface| {
+            one.addresses.iter().any(|address| address.scope == "global")
+                && self.stack_of(one).iter().any(|below| below.card_address().is_some())
+        };
+        let mut all: Vec<&Interface> = self.interfaces.iter().filter(is_connected).collect();
+        all.sort_by_key(|one| self.gateways(one).next().is_none());
+        all
+    }
+
+    pub fn uplink(&self) -> Option<&Interface> {
+        self.connected().first().copied()
+    }
+
+    /// The gateways of the default routes through `interface`.
+    pub fn gateways<'a>(&'a self, interface: &'a Interface) -> impl Iterator<Item = &'a String> {
+        let own = self.routes.iter().filter(|route| route.interface.as_ref() == Some(&interface.name));
+        own.filter(|route| route.destination == "default" && route.table == "main")
+            .flat_map(|route| &route.gateway)
+    }
+}

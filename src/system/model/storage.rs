@@ -180,6 +180,12 @@ pub struct LogicalVolume {
     pub stripes: u32,
     /// The stripe size; 0 if the volume is not striped.
     pub stripe_bytes: u64,
+    /// How much of a thin pool is in use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub used_bytes: Option<u64>,
+    /// The size of a thin pool's metadata.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub metadata_bytes: Option<u64>,
     pub tags: Vec<String>,
 }
 
@@ -192,6 +198,28 @@ pub struct Loop {
 }
 
 impl Device {
+    /// The UUID of what it holds, unless that is a partition table.
+    pub fn uuid(&self) -> Option<&str> {
+        match self.content.as_ref()? {
+            Content::FileSystem(fs) => fs.uuid.as_deref(),
+            Content::Swap(swap) => swap.uuid.as_deref(),
+            Content::Luks(luks) => Some(&luks.uuid),
+            Content::PhysicalVolume(volume) => Some(&volume.uuid),
+            Content::RaidMember { array } => Some(array),
+            Content::Other { uuid, .. } => uuid.as_deref(),
+            Content::PartitionTable(_) => None,
+        }
+    }
+
+    pub fn is_efi_partition(&self) -> bool {
+        let types = ["c12a7328-f81f-11d2-ba4b-00a0c93ec93b", "ef"];
+        matches!(&self.kind, DeviceKind::Partition(part) if types.contains(&part.partition_type.to_lowercase().as_str()))
+    }
+
+    pub fn is_thin_pool(&self) -> bool {
+        matches!(&self.kind, DeviceKind::Volume(volume) if volume.segment_type == "thin-pool")
+    }
+
     /// True for an LVM snapshot. A cached volume also has an origin, but a hidden one, shown in brackets.
     pub fn is_snapshot(&self) -> bool {
         let DeviceKind::Volume(volume) = &self.kind else { return false };

@@ -9,7 +9,7 @@ use crate::system::parse::json;
 pub const PV_COLUMNS: &str = "pv_name,pv_uuid,vg_name,pe_start,pv_size,pv_free";
 pub const VG_COLUMNS: &str = "vg_name,vg_uuid,vg_extent_size,vg_size,vg_free,vg_tags";
 pub const LV_COLUMNS: &str = "vg_name,lv_name,lv_uuid,lv_path,lv_attr,lv_size,segtype,pool_lv,origin,stripes,\
-                              stripe_size,lv_tags";
+                              stripe_size,lv_tags,data_percent,lv_metadata_size";
 
 /// The rows of a report: `{"report":[{"pv":[…]}]}`.
 fn rows<'a>(value: &'a Value, name: &'static str) -> impl Iterator<Item = &'a Value> {
@@ -83,7 +83,12 @@ pub fn parse_lvs(text: &str) -> Option<Vec<Listed>> {
         if listed.last().is_some_and(|last| last.volume.uuid == uuid) {
             continue;
         }
+        let (size_bytes, metadata_bytes) =
+            (json::number(row, "lv_size").unwrap_or(0), json::number(row, "lv_metadata_size"));
+        let percent = metadata_bytes.and_then(|_| json::text(row, "data_percent")?.parse::<f64>().ok());
         let volume = LogicalVolume {
+            used_bytes: percent.map(|percent| (size_bytes as f64 * percent / 100.0) as u64),
+            metadata_bytes,
             group,
             name,
             uuid,
@@ -96,7 +101,7 @@ pub fn parse_lvs(text: &str) -> Option<Vec<Listed>> {
             tags: tags(row, "lv_tags"),
         };
         let node = json::text(row, "lv_path").unwrap_or_default();
-        listed.push(Listed { node, size_bytes: json::number(row, "lv_size").unwrap_or(0), volume });
+        listed.push(Listed { node, size_bytes, volume });
     }
     Some(listed)
 }

@@ -1,8 +1,9 @@
 //! Building blocks for the actions that create, activate and release devices.
 
-use crate::system::action::{Action, CommandLine, Stage};
+use crate::system::action::{Action, Check, CommandLine, Stage};
 use crate::system::model::storage::Device;
 use crate::system::rebuild::stack::Stack;
+use crate::system::script::script;
 
 /// A persistent action in the `Disks` stage, which runs only once.
 pub(super) fn made(
@@ -31,4 +32,14 @@ pub(super) fn ours(test: &str, then: &str, words: &[&str]) -> CommandLine {
     };
     let fixed = ["sh".to_owned(), "-c".to_owned(), script];
     CommandLine::new(fixed.into_iter().chain(words.iter().map(|word| (*word).to_owned())))
+}
+
+/// Whether `$0` is a mount with the same contents as `$1`. `mountpoint` compares device numbers, so it does
+/// not recognise a bind mount within one file system.
+const IS_BOUND: &str = script!("boot/is_bound.sh").trim_ascii();
+
+/// Makes `action`, which binds `from` to `place`, last for one run.
+pub(super) fn bound(action: Action, from: &str, place: &str) -> Action {
+    let check = Some(Check::Succeeds(ours(IS_BOUND, "", &[place, from])));
+    Action { check, volatile: true, release: vec![ours(IS_BOUND, "umount \"$0\"", &[place, from])], ..action }
 }

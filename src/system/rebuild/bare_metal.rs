@@ -8,7 +8,7 @@ use crate::system::model::storage::{Device, DeviceKind, Disk, Storage};
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::request::{BareMetal, Mapped, Options, Rebuild};
 use crate::system::rebuild::stack::Stack;
-use crate::system::rebuild::{boot, file_systems, identity, layers, partitions};
+use crate::system::rebuild::{boot, cards, contrast, file_systems, identity, layers, partitions};
 
 /// Paths of a snapshot, in gitignore syntax, that are never restored to a bare machine: those that the
 /// kernel creates itself, and lifeboat's attachments.
@@ -25,6 +25,9 @@ pub fn plan(asked: &BareMetal<'_>) -> Result<Rebuild, RebuildError> {
     layers::plan(&stack, &mut rebuild)?;
     file_systems::plan(&stack, &mut rebuild)?;
     identity::plan(&stack, &mut rebuild)?;
+    contrast::compare_disks(&stack, &mut rebuild)?;
+    cards::plan(&stack, &mut rebuild)?;
+    contrast::compare_firmware(&stack, &mut rebuild.hardware);
     boot::plan(&stack, &mut rebuild)?;
     Ok(rebuild)
 }

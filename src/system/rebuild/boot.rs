@@ -4,17 +4,19 @@
 //! those tools know what their release's boot loader needs. A UEFI boot loader is also installed at the
 //! removable path, which any firmware tries if it has no boot entry.
 
-use crate::system::action::{Action, Check, CommandLine, Operation, Place, Stage, Stdin, disk};
+use crate::system::action::{Action, CommandLine, Operation, Place, Stage, Stdin, disk};
 use crate::system::model::boot::{EfiEntry, Firmware, Loader};
 use crate::system::model::packages::PackageManager;
-use crate::system::model::storage::DeviceKind;
 use crate::system::model::storage::content::Content;
-use crate::system::rebuild::actions::ours;
+use crate::system::model::storage::{Device, DeviceKind};
+use crate::system::rebuild::actions::bound;
+use crate::system::rebuild::contrast;
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::identity::{step, uuid_of};
 use crate::system::rebuild::inspect::Inspection;
 use crate::system::rebuild::request::Rebuild;
 use crate::system::rebuild::stack::Stack;
+use crate::system::rebuild::ties;
 use crate::system::script::script;
 
 /// Directories that are bind-mounted below the new root.
@@ -55,6 +57,9 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
         needs.push(action.id.clone());
         rebuild.actions.push(action);
     };
+    for (id, title, commands) in ties::loosen(stack, &mut rebuild.warnings) {
+        add(id, title, commands);
+    }
     for (name, command) in maker.key_files() {
         add(&format!("key-file:{name}"), &format!("let its key file open {name}"), vec![command]);
     }
@@ -84,6 +89,9 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
             .warnings
             .push("no boot loader was captured, so none is installed: install one before restarting".into());
     }
+    for (id, title, commands) in maker.other_efi_partitions() {
+        add(&id, &title, commands);
+    }
     if let Some((title, command)) = maker.entry() {
         add("boot-entry", &title, vec![command]);
     }
@@ -93,32 +101,19 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
         let command = maker.inside(&["sh", "-c", SWAP_FILE, &swap.name, &bytes]);
         add(&format!("swap:{}", swap.name), &format!("make the swap file {}", swap.name), vec![command]);
     }
-    let is_here = |loader: &&Loader| loader.platform.ends_with("efi") == has_variables;
-    if !installed.is_empty() && !stack.is_in_images() && !installed.iter().any(is_here) {
-        let (was, is) = if has_variables { ("BIOS", "UEFI") } else { ("UEFI", "BIOS") };
-        rebuild.warnings.push(format!(
-            "the machine started by {was}, and this rescue system by {is}: set the firmware to {was} before restarting"
-        ));
-    }
     let inspect = Operation::Inspect(maker.inspection(installed.first().copied()));
     rebuild.actions.push(step("inspect", "check what the next boot needs", inspect, &needs));
     Ok(())
 }
 
-/// Whether `$0` is a mount with the same contents as `$1`. `mountpoint` compares device numbers, so it does
-/// not recognise a bind mount within one file system.
-const IS_BOUND: &str = script!("boot/is_bound.sh").trim_ascii();
-
 fn bind(root: &str, path: &str, needs: &[String]) -> Action {
     let place = format!("{root}{path}");
     let operation = Operation::Run { commands: vec![CommandLine::new(["mount", "--bind", path, &place])] };
-    let words = [place.as_str(), path];
-    Action {
-        check: Some(Check::Succeeds(ours(IS_BOUND, "", &words))),
-        volatile: true,
-        release: vec![ours(IS_BOUND, "umount \"$0\"", &words)],
-        ..step(&format!("bind:{path}"), &format!("bind {path} below the new root"), operation, needs)
-    }
+    bound(
+        step(&format!("bind:{path}"), &format!("bind {path} below the new root"), operation, needs),
+        path,
+        &place,
+    )
 }
 
 /// An id, a title and the commands.
@@ -168,7 +163,32 @@ impl BootPlanner<'_> {
                 .filter_map(|kernel| kernel.image.clone().zip(kernel.initramfs.clone()))
                 .collect(),
             has_loader: loader.is_some(),
+            likeness: contrast::likeness(stack),
         }
+    }
+
+    /// Each half of a mirror has an EFI system partition, but only one is mounted, and so in the backup.
+    fn other_efi_partitions(&self) -> Vec<Made> {
+        let stack = self.stack;
+        let all = || {
+            stack
+                .devices()
+                .filter(|one| one.is_efi_partition() && matches!(one.content, Some(Content::FileSystem(_))))
+        };
+        let Some(first) = all().filter_map(|one| stack.mounted_at(&one.key)).min() else { return Vec::new() };
+        let from = format!("{}{first}", stack.root);
+        let others = all()
+            .filter(|one| stack.storage().mounts.iter().all(|mount| mount.device.as_ref() != Some(&one.key)));
+        let copy = |device: &Device| {
+            let command =
+                CommandLine::new(["sh", "-c", script!("boot/copy_efi.sh"), "sh", &from, &stack.node(device)]);
+            (
+                format!("boot-loader:copy:{}", device.name),
+                format!("copy {first} to {}", device.name),
+                vec![command],
+            )
+        };
+        others.filter(|one| stack.mounted_at(&one.key) != Some(first)).map(copy).collect()
     }
 
     /// A container that was made anew knows only the passphrase that was asked for.
@@ -388,6 +408,7 @@ impl BootPlanner<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::system::action::Check;
 
     #[test]
     #[ignore = "system"]

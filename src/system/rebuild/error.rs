@@ -30,11 +30,12 @@ pub enum RebuildError {
         size(needed_bytes.saturating_sub(*size_bytes))
     )]
     TooSmall { target: String, disk: String, needed_bytes: u64, size_bytes: u64, hint: String },
+    #[error("the new disks are too small for the volume group {group}: {} more are needed", size(*missing_bytes))]
+    SmallGroup { group: String, missing_bytes: u64 },
     #[error(
-        "{target} has sectors of {sector_bytes} bytes, and partition {number} of {disk} does not begin or \
-         end on a sector boundary; use a disk with sectors of 512 bytes"
+        "{disk} still has a part of the volume group {group}, which cannot exist twice; disconnect that disk, or rebuild on it"
     )]
-    Alignment { target: String, disk: String, number: u32, sector_bytes: u32 },
+    Twin { disk: String, group: String },
     #[error(
         "{device} held {what}, which lifeboat cannot recreate; leave its disk out of the mapping, or create \
          it by hand"

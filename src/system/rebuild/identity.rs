@@ -1,16 +1,12 @@
-//! Adapts the configuration to differences from the captured machine: renamed and missing disks, network
-//! interfaces on other hardware, and the machine's identity.
+//! Adapts the configuration to differences from the captured machine: renamed and missing disks, and the machine's identity.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::system::action::{Action, CommandLine, Operation, Stage};
-use crate::system::model::storage::content::Content;
 use crate::system::rebuild::error::RebuildError;
-use crate::system::rebuild::request::{InterfaceHere, Rebuild};
+use crate::system::rebuild::request::Rebuild;
 use crate::system::rebuild::rewrite::Rewrite;
 use crate::system::rebuild::stack::Stack;
-
-const INTERFACE_NAME_MAX_BYTES: usize = 15;
 
 pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
     let needs = rebuild.mounts.clone();
@@ -18,15 +14,16 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
         rebuild.actions.push(step(id, title, operation, &needs));
     };
     add("skeleton", "make the mount points for virtual file systems", skeleton(stack.root));
+    if rebuild.hardware.keeps("/var/tmp") {
+        let command = CommandLine::new(["mkdir", "-p", &format!("{}/var/tmp", stack.root)]);
+        add("skeleton:var", "make a place for the temporary files of the next steps", vec![command].into());
+    }
     tables(stack, &mut add);
     let values = subvolumes_by_name(stack);
     if !values.is_empty() {
         let (root, rewrite) = (stack.root.to_owned(), Rewrite::Field { field: 3, values });
         let operation = Operation::RewriteFile { root, path: "/etc/fstab".into(), rewrite };
         add("fstab:subvolumes", "name subvolumes by their paths in /etc/fstab", operation);
-    }
-    for here in &stack.options.interfaces {
-        interface(stack, here, &mut add)?;
     }
     who(stack, &mut add)?;
     let selinux = stack.state.settings.selinux.as_ref();
@@ -45,7 +42,7 @@ pub(super) fn step(id: &str, title: &str, operation: Operation, needs: &[String]
     Action { needs: needs.to_vec(), ..Action::new(id, title, Stage::Boot, operation) }
 }
 
-fn file(stack: &Stack<'_>, path: &str, contents: &str, mode: u32) -> Operation {
+pub(super) fn file(stack: &Stack<'_>, path: &str, contents: &str, mode: u32) -> Operation {
     Operation::WriteFile {
         root: stack.root.to_owned(),
         path: path.to_owned(),
@@ -74,7 +71,7 @@ fn tables(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) {
         let mut gone = BTreeSet::new();
         for (source, key) in entries {
             let Some(key) = key else { continue };
-            match (stack.is_rebuilt(key), uuid_of(stack, key)) {
+            match (stack.is_rebuilt(key) || stack.has_survived(key), uuid_of(stack, key)) {
                 (false, _) => drop(gone.insert(source.to_owned())),
                 (true, Some(uuid)) if names_hardware(source) => {
                     values.insert(source.to_owned(), format!("UUID={uuid}"));
@@ -129,53 +126,7 @@ fn names_hardware(source: &str) -> bool {
 }
 
 pub(super) fn uuid_of<'a>(stack: &Stack<'a>, key: &str) -> Option<&'a str> {
-    match stack.storage().device(key)?.content.as_ref()? {
-        Content::FileSystem(fs) => fs.uuid.as_deref(),
-        Content::Swap(swap) => swap.uuid.as_deref(),
-        Content::Luks(luks) => Some(&luks.uuid),
-        _ => None,
-    }
-}
-
-/// Gives a local interface its captured name, and updates its MAC address in configuration files.
-fn interface(
-    stack: &Stack<'_>,
-    here: &InterfaceHere,
-    add: &mut impl FnMut(&str, &str, Operation),
-) -> Result<(), RebuildError> {
-    let name = here.name.as_str();
-    let is_name = |c: char| c.is_ascii_alphanumeric() || "_-.".contains(c);
-    if name.is_empty() || name.len() > INTERFACE_NAME_MAX_BYTES || !name.chars().all(is_name) {
-        return Err(RebuildError::Hostile { what: "network interface", name: name.to_owned() });
-    }
-    let network = &stack.state.network;
-    let old = network.interfaces.iter().find(|interface| interface.name == name);
-    let old_mac = old.and_then(|old| old.permanent_mac.as_ref().or(old.mac.as_ref()));
-    if old_mac.is_some_and(|mac| mac.eq_ignore_ascii_case(&here.mac)) {
-        return Ok(());
-    }
-    let link = format!("[Match]\nMACAddress={}\n\n[Link]\nName={name}\n", here.mac);
-    let path = format!("/etc/systemd/network/10-lifeboat-{name}.link");
-    add(
-        &format!("network:{name}"),
-        &format!("keep the name {name} for {}", here.mac),
-        file(stack, &path, &link, 0o644),
-    );
-    let Some(old_mac) = old_mac else { return Ok(()) };
-    for path in network.configuration.iter().filter(|path| path.starts_with('/')) {
-        let words = [(old_mac.clone(), here.mac.clone())].into();
-        let operation = Operation::RewriteFile {
-            root: stack.root.to_owned(),
-            path: path.clone(),
-            rewrite: Rewrite::Words { words, ignore_case: true },
-        };
-        add(
-            &format!("network:{name}:{path}"),
-            &format!("set the new address of {name} in {path}"),
-            operation,
-        );
-    }
-    Ok(())
+    stack.storage().device(key)?.uuid()
 }
 
 /// Changes host name, machine id and SSH keys, if requested.

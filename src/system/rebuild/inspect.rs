@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::sys::file::read_bounded;
 use crate::system::parse::mounts::{parse_crypttab, parse_fstab};
+use crate::system::rebuild::likeness::Likeness;
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
 /// What `blkid -p -o export` prints, what fstab calls it, and its directory in /dev/disk.
@@ -39,6 +40,8 @@ pub struct Inspection {
     pub kernels: Vec<(String, String)>,
     /// False if no boot loader was installed, so that only the tables are looked at.
     pub has_loader: bool,
+    #[serde(default, skip_serializing_if = "Likeness::is_empty")]
+    pub likeness: Likeness,
 }
 
 struct Inspector<'a> {
@@ -55,7 +58,9 @@ impl Inspection {
             let (_, name, _) = TAGS.iter().find(|(own, ..)| *own == key)?;
             Some(plain(&format!("{name}={}", value.replace('\\', ""))))
         };
-        let names = probed.lines().filter_map(tag).chain(self.paths.iter().cloned()).collect();
+        let survivors = self.likeness.survivors.iter().map(|name| plain(name));
+        let names =
+            probed.lines().filter_map(tag).chain(self.paths.iter().cloned()).chain(survivors).collect();
         let mut inspector = Inspector { asked: self, names, faults: Vec::new() };
         inspector.tables();
         if self.has_loader {

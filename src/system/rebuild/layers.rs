@@ -148,7 +148,10 @@ fn container(
                 "the LUKS container {name} gets a new key, opened by the passphrase that is asked for; its \
                  other key slots and tokens are not restored"
             ));
-            vec![CommandLine { stdin: Stdin::Secret(secret.clone()), ..format_luks(&node, luks) }]
+            vec![CommandLine {
+                stdin: Stdin::Secret(secret.clone()),
+                ..format_luks(&node, luks, stack.sector_bytes(&below.key))
+            }]
         }
     };
     let uuid = CommandLine::new(["cryptsetup", "luksUUID", &node]);
@@ -187,7 +190,7 @@ fn restore_header(node: &str, uuid: &str, entry: &str) -> Vec<CommandLine> {
     ]
 }
 
-fn format_luks(node: &str, luks: &Luks) -> CommandLine {
+fn format_luks(node: &str, luks: &Luks, sector_bytes: u32) -> CommandLine {
     let mut argv: Vec<String> =
         ["cryptsetup", "luksFormat", "--batch-mode", "--key-file=-"].map(Into::into).to_vec();
     let mut option = |option: &str, value: Option<String>| {
@@ -201,7 +204,9 @@ fn format_luks(node: &str, luks: &Luks) -> CommandLine {
     if luks.version == 2 {
         option("label", luks.label.clone());
         option("subsystem", luks.subsystem.clone());
-        option("sector-size", luks.sector_bytes.map(|bytes| bytes.to_string()));
+        option("sector-size", luks.sector_bytes.map(|bytes| bytes.max(sector_bytes).to_string()));
+        // GRUB, which may have to open it, does not know the default of newer tools.
+        option("pbkdf", luks.slots.first().and_then(|slot| slot.kdf.clone()));
     }
     argv.push(node.to_owned());
     CommandLine::new(argv)

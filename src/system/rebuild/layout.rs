@@ -1,8 +1,7 @@
 //! Places partitions on a disk of another size.
 //!
-//! As little as possible is changed. Only one partition is resized: the one that holds `/`, or else the
-//! largest suitable one. It absorbs the difference in size, and the partitions after it move by whole MiB so
-//! that they stay aligned.
+//! On a larger disk one partition grows: the one that holds `/`, or else the largest suitable one. On a smaller disk,
+//! `sizes` says what each gives up. The partitions after them move by whole MiB, so that they stay aligned.
 
 use crate::system::action::Place;
 use crate::system::model::storage::content::{Content, PartitionTable};
@@ -10,20 +9,18 @@ use crate::system::model::storage::{Device, DeviceKind, Partition};
 use crate::system::parse::sfdisk;
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::request::{Mapped, Room};
+use crate::system::rebuild::sizes::{self, cuts, data_members};
 use crate::system::rebuild::stack::{Placed, Stack};
 
 /// Partitions are moved and resized by multiples of this value.
 const ALIGN_BYTES: u64 = 1 << 20;
 /// The size of a GPT's entry array, which has a backup copy at the end of the disk.
 const GPT_ENTRIES_BYTES: u64 = 16 << 10;
-/// Allowance for file system overhead, in addition to a tenth of the used space.
-const SPARE_BYTES: u64 = 64 << 20;
 /// Maximum number of sectors that a DOS table can address.
 const DOS_SECTORS: u64 = 1 << 32;
 const FIRST_LOGICAL: u32 = 5;
 
 impl Stack<'_> {
-    /// Places the partitions, and computes the sizes of the devices on them.
     /// Places the partitions, and computes the new size of every device.
     pub fn measure(&mut self) -> Result<(), RebuildError> {
         for device in &self.storage().devices {
@@ -33,6 +30,10 @@ impl Stack<'_> {
             let size = match &device.kind {
                 DeviceKind::Partition(_) => {
                     self.places.get(device.key.as_str()).map(|place| place.size_bytes)
+                }
+                DeviceKind::Volume(volume) => {
+                    let group = self.storage().volume_groups.iter().find(|group| group.name == volume.group);
+                    group.map(|group| sizes::of_volume(self, device, group)).transpose()?
                 }
                 _ => self.mapping.get(device.key.as_str()).map(|mapped| mapped.to.size_bytes),
             };
@@ -52,33 +53,23 @@ impl Stack<'_> {
     /// Checks that the contents of an unpartitioned disk fit on its target.
     fn check_whole_disk(&self, device: &Device) -> Result<(), RebuildError> {
         let Some(mapped) = self.mapping.get(device.key.as_str()) else { return Ok(()) };
-        let needed_bytes = minimum(self, device);
-        if device.content.is_none() || mapped.to.size_bytes >= needed_bytes {
-            Ok(())
-        } else {
-            Err(too_small(mapped, device, needed_bytes, ""))
+        match cuts(self, &[device], device.size_bytes.saturating_sub(mapped.to.size_bytes), 1) {
+            Err(missing) if device.content.is_some() => {
+                Err(too_small(mapped, device, mapped.to.size_bytes + missing, ""))
+            }
+            _ => Ok(()),
         }
     }
 
     /// The new size of a device, derived from the change in size of its parents.
     fn size_above(&self, device: &Device) -> u64 {
-        let changes = device.parents.iter().filter_map(|key| {
+        let changes = device.parents.iter().filter(|key| self.is_rebuilt(key)).filter_map(|key| {
             let parent = self.storage().device(key)?;
             Some(self.size(key) as i128 - parent.size_bytes as i128)
         });
         let change = match &device.kind {
             DeviceKind::Opened(_) => changes.min().unwrap_or(0),
-            DeviceKind::Raid(raid) => {
-                let data = match raid.level.as_str() {
-                    "raid1" => 1,
-                    "raid4" | "raid5" => raid.devices.saturating_sub(1),
-                    "raid6" => raid.devices.saturating_sub(2),
-                    "raid10" => raid.devices / 2,
-                    _ => raid.devices,
-                };
-                changes.min().unwrap_or(0) * i128::from(data)
-            }
-            // A volume keeps its size; `lvm` distributes the additional space of its group.
+            DeviceKind::Raid(raid) => changes.min().unwrap_or(0) * i128::from(data_members(raid)),
             _ => 0,
         };
         u64::try_from(device.size_bytes as i128 + change).unwrap_or(0)
@@ -103,37 +94,30 @@ fn place<'a>(
     // Round down, so that growth never exceeds the free space and shrinking always covers the shortfall.
     let room = (i128::from(end) - i128::from(used)).div_euclid(i128::from(ALIGN_BYTES));
     let room = room * i128::from(ALIGN_BYTES);
-    let change = match (stack.options.room, flexible) {
-        (Room::Grow | Room::Fit, Some(_)) if room > 0 => room,
-        (Room::Fit, Some((device, _))) if room < 0 => {
-            let least = minimum(stack, device);
-            if i128::from(device.size_bytes) + room < i128::from(least) {
-                let missing = i128::from(least) - i128::from(device.size_bytes) - room;
-                let needed = u64::try_from(i128::from(mapped.to.size_bytes) + missing).unwrap_or(u64::MAX);
-                return Err(too_small(
-                    mapped,
-                    disk,
-                    needed,
-                    ", even with its largest file system made smaller",
-                ));
-            }
-            room
-        }
-        _ if room < 0 => {
-            let hint = match (stack.options.room, flexible) {
-                (Room::Keep | Room::Grow, Some(_)) => "; or let a file system become smaller: room = \"fit\"",
-                _ => "",
+    let changes: Vec<i128> = if room < 0 {
+        let devices: Vec<&Device> = children.iter().map(|(device, _)| *device).collect();
+        let refuse = |missing: u64| {
+            let (missing, hint) = match (stack.options.room, flexible) {
+                (_, None) => (used - end, ""),
+                (Room::Fit, _) => (missing, ", even with its file systems made smaller"),
+                _ => (used - end, "; or let a file system become smaller: room = \"fit\""),
             };
-            let needed = used.saturating_add(mapped.to.size_bytes.saturating_sub(end));
-            return Err(too_small(mapped, disk, needed, hint));
-        }
-        _ => 0,
+            too_small(mapped, disk, mapped.to.size_bytes.saturating_add(missing), hint)
+        };
+        cuts(stack, &devices, used - end, ALIGN_BYTES)
+            .map_err(refuse)?
+            .into_iter()
+            .map(|cut| -i128::from(cut))
+            .collect()
+    } else {
+        let growing = flexible.filter(|_| stack.options.room != Room::Keep).map(|(_, part)| part.number);
+        children.iter().map(|(_, part)| if Some(part.number) == growing { room } else { 0 }).collect()
     };
-    let placed =
-        children.iter().map(|child| (child.0.key.as_str(), shifted(old(child), child.1, flexible, change)));
-    let placed: Vec<_> = placed.collect();
-    check_alignment(mapped, disk, &children, &placed)?;
-    Ok(placed)
+    let changes: Vec<(Placed, i128)> = children.iter().map(old).zip(changes).collect();
+    let new = |child: &(&'a Device, &'a Partition)| {
+        (child.0.key.as_str(), on_sectors(shifted(old(child), &changes), child.1, table, mapped))
+    };
+    Ok(children.iter().map(new).collect())
 }
 
 /// The size of an extended partition. Its device does not tell: the kernel shows only the first sectors.
@@ -178,7 +162,7 @@ fn end_of(table: &PartitionTable, mapped: &Mapped) -> u64 {
     }
 }
 
-/// The partition that absorbs the difference in disk size.
+/// The partition that takes the additional space of a larger disk.
 fn flexible<'a>(
     stack: &Stack<'a>,
     children: &[(&'a Device, &'a Partition)],
@@ -194,41 +178,32 @@ fn flexible<'a>(
     can.max_by_key(|(device, _)| (stack.carries_root(&device.key), device.size_bytes)).copied()
 }
 
-/// The position of a partition after `flexible` has changed by `change` bytes.
-fn shifted(old: Placed, part: &Partition, flexible: Option<(&Device, &Partition)>, change: i128) -> Placed {
-    let Some((device, chosen)) = flexible else { return old };
-    let add = |bytes: u64| u64::try_from(i128::from(bytes) + change).unwrap_or(0);
-    let begins_after = part.start_bytes >= chosen.start_bytes + device.size_bytes;
-    let holds = part.is_extended
-        && part.start_bytes <= chosen.start_bytes
-        && chosen.start_bytes + device.size_bytes <= old.end_bytes();
-    match () {
-        () if part.number == chosen.number || holds => Placed { size_bytes: add(old.size_bytes), ..old },
-        () if begins_after => Placed { start_bytes: add(old.start_bytes), ..old },
-        () => old,
-    }
+/// The position of a partition, after each of the old ones has changed its size. An extended one changes with those in it.
+fn shifted(old: Placed, changes: &[(Placed, i128)]) -> Placed {
+    let moved = |bytes: u64| {
+        let change: i128 =
+            changes.iter().filter(|(other, _)| other.end_bytes() <= bytes).map(|(_, change)| change).sum();
+        u64::try_from(i128::from(bytes) + change).unwrap_or(0)
+    };
+    let start_bytes = moved(old.start_bytes);
+    Placed { start_bytes, size_bytes: moved(old.end_bytes()).saturating_sub(start_bytes) }
 }
 
-/// Checks that partitions from a disk with small sectors fit on one with large sectors.
-fn check_alignment(
-    mapped: &Mapped,
-    disk: &Device,
-    children: &[(&Device, &Partition)],
-    placed: &[(&str, Placed)],
-) -> Result<(), RebuildError> {
-    let sector = u64::from(mapped.sector_bytes.max(512));
-    let uneven = |place: &Placed| {
-        !place.start_bytes.is_multiple_of(sector) || !place.size_bytes.is_multiple_of(sector)
-    };
-    match children.iter().zip(placed).find(|(_, (_, place))| uneven(place)) {
-        None => Ok(()),
-        Some(((_, part), _)) => Err(RebuildError::Alignment {
-            target: mapped.to.place.to_string(),
-            disk: disk.name.clone(),
-            number: part.number,
-            sector_bytes: mapped.sector_bytes,
-        }),
+/// The first sector that a GPT leaves to partitions.
+pub(super) fn first_usable(sector_bytes: u64) -> u64 {
+    2 + GPT_ENTRIES_BYTES.div_ceil(sector_bytes)
+}
+
+/// Trims a partition to the larger sectors of its new disk. An extended one begins earlier: its first sector has a table.
+fn on_sectors(place: Placed, part: &Partition, table: &PartitionTable, mapped: &Mapped) -> Placed {
+    let sector = u64::from(mapped.sector_bytes);
+    if sector <= u64::from(table.sector_bytes.max(512)) {
+        return place;
     }
+    let start =
+        if part.is_extended { place.start_bytes / sector } else { place.start_bytes.div_ceil(sector) };
+    let start_bytes = start.max(first_usable(sector)).saturating_mul(sector);
+    Placed { start_bytes, size_bytes: (place.end_bytes() / sector * sector).saturating_sub(start_bytes) }
 }
 
 fn too_small(mapped: &Mapped, disk: &Device, needed_bytes: u64, hint: &str) -> RebuildError {
@@ -244,38 +219,4 @@ fn too_small(mapped: &Mapped, disk: &Device, needed_bytes: u64, hint: &str) -> R
         size_bytes: mapped.to.size_bytes,
         hint: format!("{hint}{resize}"),
     }
-}
-
-/// The smallest size for the contents of `device`; its full size, unless shrinking is allowed.
-fn minimum(stack: &Stack<'_>, device: &Device) -> u64 {
-    minimum_within(stack, device, 0)
-}
-
-fn minimum_within(stack: &Stack<'_>, device: &Device, depth: usize) -> u64 {
-    // A malicious document may contain cycles; no real stack is that deep.
-    if stack.options.room != Room::Fit || depth > 16 {
-        return device.size_bytes;
-    }
-    let child = || stack.storage().children(&device.key).next();
-    let with_overhead = |child: &Device| {
-        let overhead = device.size_bytes.saturating_sub(child.size_bytes);
-        minimum_within(stack, child, depth + 1).saturating_add(overhead)
-    };
-    let least = match &device.content {
-        Some(Content::FileSystem(fs)) => {
-            fs.used_bytes.map(|used| used.saturating_add(used / 10).saturating_add(SPARE_BYTES))
-        }
-        Some(Content::Luks(_)) => child().map(with_overhead),
-        Some(Content::RaidMember { .. }) => child()
-            .filter(|array| matches!(&array.kind, DeviceKind::Raid(raid) if raid.level == "raid1"))
-            .map(with_overhead),
-        Some(Content::PhysicalVolume(volume)) => {
-            let sole = stack.storage().volume_groups.iter().any(|group| {
-                Some(&group.name) == volume.group.as_ref() && group.devices == [device.key.clone()]
-            });
-            sole.then(|| device.size_bytes.saturating_sub(volume.free_bytes))
-        }
-        _ => None,
-    };
-    least.unwrap_or(device.size_bytes).min(device.size_bytes)
 }

@@ -6,9 +6,10 @@
 
 use crate::system::action::{Action, Check, CommandLine};
 use crate::system::model::storage::content::{Content, PhysicalVolume, VolumeGroup};
-use crate::system::model::storage::{Device, DeviceKind, LogicalVolume};
+use crate::system::model::storage::{Device, LogicalVolume};
 use crate::system::rebuild::actions::{activation, made, ours};
 use crate::system::rebuild::error::RebuildError;
+use crate::system::rebuild::sizes::gain_bytes;
 use crate::system::rebuild::stack::Stack;
 use crate::system::script::script;
 
@@ -35,13 +36,7 @@ pub(super) fn group(stack: &Stack<'_>, name: &str) -> Result<Vec<Action>, Rebuil
         let why = format!("the group {name} has no physical volumes");
         return Err(RebuildError::NotCaptured { what: "volume groups", why });
     };
-    let volumes: Vec<(&Device, &LogicalVolume)> = stack
-        .devices()
-        .filter_map(|device| match &device.kind {
-            DeviceKind::Volume(volume) if volume.group == name => Some((device, volume)),
-            _ => None,
-        })
-        .collect();
+    let volumes = stack.volumes(name);
     let plain =
         volumes.iter().all(|(_, volume)| !volume.segment_type.starts_with("thin") && volume.pool.is_none());
     let has_snapshots = stack.storage().children(&first.key).any(Device::is_snapshot);
@@ -63,7 +58,11 @@ pub(super) fn group(stack: &Stack<'_>, name: &str) -> Result<Vec<Action>, Rebuil
         destroys: physical.iter().flat_map(|(device, _)| stack.targets(&device.key)).collect(),
         ..made(stack, first, id, title, commands)
     };
-    let nodes: Vec<String> = volumes.iter().map(|(device, _)| stack.node(device)).collect();
+    let nodes: Vec<String> = volumes
+        .iter()
+        .filter(|(device, _)| !device.is_thin_pool())
+        .map(|(device, _)| stack.node(device))
+        .collect();
     let all_there = "printenv VOLUMES | while read -r at; do test -b \"$at\" || exit 1; done";
     let check = ours(&format!("{all_there} && {ON_TARGETS}"), "", &own);
     let check = check.variable("VOLUMES", &nodes.join("\n"));
@@ -143,14 +142,18 @@ fn recreated(
         if INNER.contains(&volume.segment_type.as_str()) {
             continue;
         }
-        commands.push(create_volume(device, volume)?);
+        commands.push(create_volume(volume, stack.size(&device.key))?);
     }
     Ok(commands)
 }
 
-fn create_volume(device: &Device, volume: &LogicalVolume) -> Result<CommandLine, RebuildError> {
-    let size = format!("{}b", device.size_bytes);
-    let mut argv: Vec<String> = ["lvcreate", "--yes", "--wipesignatures", "y"].map(Into::into).to_vec();
+fn create_volume(volume: &LogicalVolume, size_bytes: u64) -> Result<CommandLine, RebuildError> {
+    let size = format!("{size_bytes}b");
+    let mut argv: Vec<String> = ["lvcreate", "--yes"].map(Into::into).to_vec();
+    // lvcreate refuses this for thin volumes, which are empty anyway.
+    if !volume.segment_type.starts_with("thin") {
+        argv.extend(["--wipesignatures", "y"].map(Into::into));
+    }
     argv.extend(["--name".to_owned(), volume.name.clone()]);
     argv.extend(volume.tags.iter().map(|tag| format!("--addtag={tag}")));
     let mut more = |words: &[&str]| argv.extend(words.iter().map(|word| (*word).to_owned()));
@@ -166,7 +169,12 @@ fn create_volume(device: &Device, volume: &LogicalVolume) -> Result<CommandLine,
             let mirrors = volume.stripes.saturating_sub(1).max(1).to_string();
             more(&["--size", &size, "--type", "raid1", "--mirrors", &mirrors]);
         }
-        ("thin-pool", _) => more(&["--size", &size, "--type", "thin-pool"]),
+        ("thin-pool", _) => {
+            more(&["--size", &size, "--type", "thin-pool"]);
+            if let Some(bytes) = volume.metadata_bytes {
+                more(&["--poolmetadatasize", &format!("{bytes}b")]);
+            }
+        }
         ("thin", Some(pool)) => more(&["--virtualsize", &size, "--thinpool", pool]),
         (segment_type, _) => {
             return Err(RebuildError::Volume {
@@ -186,9 +194,7 @@ fn grown(
     physical: &[(&Device, &PhysicalVolume)],
     volumes: &[(&Device, &LogicalVolume)],
 ) -> Vec<CommandLine> {
-    let extent = group.extent_bytes.max(1);
-    let gains = physical.iter().map(|(device, _)| stack.size(&device.key).saturating_sub(device.size_bytes));
-    let gain: u64 = gains.map(|gain| gain / extent * extent).sum();
+    let gain = gain_bytes(stack, group);
     let can = volumes.iter().filter(|(_, volume)| volume.segment_type == "linear" && volume.origin.is_none());
     let chosen = can.max_by_key(|(device, _)| (stack.carries_root(&device.key), device.size_bytes));
     let Some((_, volume)) = chosen.filter(|_| gain > 0) else { return Vec::new() };

@@ -2,10 +2,9 @@
 //! of actions. Nothing here examines the current machine or executes anything.
 //!
 //! For bare metal, the captured devices are processed once, parents first: `layout` places partitions,
-//! `layers` creates arrays, LUKS containers and volumes, `file_systems` creates and mounts file systems, and
-//! after the files were restored, `boot` makes the machine bootable. Everything keeps its UUID, so most of
-//! the configuration stays valid; `identity` makes the necessary changes for missing disks, kernel names in
-//! configuration files, and other hardware.
+//! `layers` creates arrays, LUKS containers and volumes, `file_systems` and `mounts` follow, and after the files were
+//! restored, `boot` makes the machine bootable. Everything keeps its UUID, so most of the configuration stays valid.
+//! `identity`, `cards` and `ties` change what names the old hardware; `contrast` holds the old against the new.
 //!
 //! `converge` is for a running machine, and adds everything missing, from packages to units.
 //!
@@ -14,18 +13,28 @@
 mod actions;
 pub mod bare_metal;
 mod boot;
+pub mod cards;
+mod contrast;
 pub mod converge;
 pub mod error;
+mod features;
 mod file_systems;
+pub mod hardware;
 mod identity;
 pub mod inspect;
 mod layers;
 mod layout;
+pub mod likeness;
 mod lvm;
+mod mkfs;
+pub mod mounts;
 mod partitions;
 pub mod request;
 pub mod rewrite;
+mod sizes;
 mod stack;
+pub mod survivors;
+mod ties;
 
 #[cfg(test)]
 mod fixture;

@@ -7,7 +7,7 @@ use crate::system::model::storage::Device;
 use crate::system::model::storage::content::{Content, PartitionTable};
 use crate::system::parse::sfdisk::unescape;
 use crate::system::rebuild::error::RebuildError;
-use crate::system::rebuild::layout::partitions;
+use crate::system::rebuild::layout::{first_usable, partitions};
 use crate::system::rebuild::request::{Mapped, Rebuild};
 use crate::system::rebuild::stack::Stack;
 
@@ -83,6 +83,10 @@ fn script(
     if table.label == "gpt" {
         if let Some(first) = table.first_sector.filter(|_| u64::from(table.sector_bytes) == sector) {
             text.push_str(&format!("first-lba: {first}\n"));
+        } else if table.length.is_none()
+            && partitions(stack, device).any(|(_, part)| part.start_bytes < 1 << 20)
+        {
+            text.push_str(&format!("first-lba: {}\n", first_usable(sector)));
         }
         if let Some(length) = table.length {
             text.push_str(&format!("table-length: {length}\n"));

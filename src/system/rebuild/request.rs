@@ -3,6 +3,7 @@
 use crate::system::action::{Action, DiskIdentity, TargetDisk};
 use crate::system::model::SystemState;
 use crate::system::model::boot::Firmware;
+use crate::system::rebuild::hardware::{Comparison, Present};
 
 /// A captured disk and its replacement.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,9 +32,12 @@ pub struct Options {
     /// True if the hardware matches the captured machine's, so the captured initial RAM disk will work.
     pub is_same_hardware: bool,
     pub identity: Identity,
-    /// Maps this machine's MAC addresses to captured interface names.
+    /// Maps this machine's MAC addresses to captured interface names. `cards` chooses for the others.
     pub interfaces: Vec<InterfaceHere>,
     pub protected: Vec<DiskIdentity>,
+    pub present: Present,
+    /// The directories that the machine showed in a second place.
+    pub binds: Vec<Bind>,
 }
 
 /// How partitions use a larger disk, or fit on a smaller one.
@@ -44,7 +48,7 @@ pub enum Room {
     /// The partition that contains `/` (or else the largest suitable one) takes the remaining space.
     #[default]
     Grow,
-    /// Like `Grow`, but the partition may also shrink on a smaller disk, as long as its files fit.
+    /// Like `Grow`, but partitions and volumes may also shrink on a smaller disk, as long as their files fit.
     Fit,
 }
 
@@ -54,6 +58,13 @@ pub struct Identity {
     pub new_machine_id: bool,
     pub new_ssh_host_keys: bool,
     pub host_name: Option<String>,
+}
+
+/// What the machine had at `source`, and showed at `target` too.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Bind {
+    pub source: String,
+    pub target: String,
 }
 
 /// A network interface that keeps its captured name on other hardware.
@@ -77,4 +88,16 @@ pub struct Rebuild {
     pub points: Vec<String>,
     /// Ids of the actions that give the new root /dev, /proc and the like: its own programs need all of them.
     pub binds: Vec<String>,
+    pub hardware: Comparison,
+    /// The partitions and volumes that are made, and that no file is restored to.
+    pub unmounted: Vec<Unmounted>,
+}
+
+/// A device that the machine had not mounted, such as a guest's volume.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unmounted {
+    /// The paths that it had; the kernel's comes first.
+    pub names: Vec<String>,
+    /// Its node during the rebuild.
+    pub node: String,
 }

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::system::action::{Place, disk, partition};
 use crate::system::model::SystemState;
-use crate::system::model::storage::content::Content;
-use crate::system::model::storage::{Device, DeviceKind, Storage};
+use crate::system::model::storage::content::{Content, FileSystem};
+use crate::system::model::storage::{Device, DeviceKind, LogicalVolume, Storage};
 use crate::system::parse::lvm::mapper_name;
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::request::{BareMetal, Mapped, Options};
+use crate::system::rebuild::survivors::{self, can_run};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Placed {
@@ -34,6 +35,8 @@ pub(super) struct Stack<'a> {
     pub places: BTreeMap<&'a str, Placed>,
     /// Keys of the devices that are rebuilt.
     kept: BTreeSet<&'a str>,
+    /// The devices that have survived, by key, each with a disk of this machine that has it.
+    pub survivors: BTreeMap<&'a str, &'a str>,
     /// The new size of each rebuilt device, in bytes.
     pub sizes: BTreeMap<&'a str, u64>,
 }
@@ -48,10 +51,14 @@ impl<'a> Stack<'a> {
             mapping: asked.disks.iter().map(|mapped| (mapped.from.as_str(), mapped)).collect(),
             places: BTreeMap::new(),
             kept: BTreeSet::new(),
+            survivors: BTreeMap::new(),
             sizes: BTreeMap::new(),
         };
         stack.check_names()?;
         stack.keep(warnings);
+        let is_replaced = |disk: &str| stack.mapping.contains_key(disk) || stack.carries_root(disk);
+        stack.survivors = survivors::find(stack.storage(), &asked.options.present.contents, is_replaced);
+        stack.survivors.retain(|key, _| !stack.kept.contains(key));
         stack.check_left_out(warnings)?;
         Ok(stack)
     }
@@ -68,6 +75,28 @@ impl<'a> Stack<'a> {
     /// True if the device `key` is rebuilt.
     pub fn is_rebuilt(&self, key: &str) -> bool {
         self.kept.contains(key)
+    }
+
+    pub fn has_survived(&self, key: &str) -> bool {
+        self.survivors.contains_key(key)
+    }
+
+    /// The largest sectors among the new disks below the device `key`.
+    pub fn sector_bytes(&self, key: &str) -> u32 {
+        let disks = self.storage().disks_below(key);
+        disks
+            .iter()
+            .filter_map(|disk| Some(self.mapping.get(disk.as_str())?.sector_bytes))
+            .fold(512, u32::max)
+    }
+
+    /// The rebuilt volumes of `group`.
+    pub fn volumes(&self, group: &str) -> Vec<(&'a Device, &'a LogicalVolume)> {
+        let own = |device: &'a Device| match &device.kind {
+            DeviceKind::Volume(volume) if volume.group == group => Some((device, volume)),
+            _ => None,
+        };
+        self.devices().filter_map(own).collect()
     }
 
     /// True if the machine will run on other hardware than that which rebuilds it.
@@ -127,7 +156,7 @@ impl<'a> Stack<'a> {
     }
 
     /// The shortest mount point of a device's contents, from fstab and from the captured mounts.
-    fn mounted_at(&self, key: &str) -> Option<&'a str> {
+    pub fn mounted_at(&self, key: &str) -> Option<&'a str> {
         let storage = self.storage();
         let fstab = storage.fstab.iter().filter(|entry| entry.device.as_deref() == Some(key));
         let mounts = storage.mounts.iter().filter(|mount| mount.device.as_deref() == Some(key));
@@ -206,13 +235,7 @@ impl<'a> Stack<'a> {
                 }
                 DeviceKind::Other { name } if name == "lvm" && self.is_part_of_volume(device) => false,
                 DeviceKind::Raid(raid) if kept < all && kept > 0 => {
-                    let spare = match raid.level.as_str() {
-                        "raid1" => all - 1,
-                        "raid4" | "raid5" => 1,
-                        "raid6" => 2,
-                        _ => 0,
-                    };
-                    let lives = all - kept <= spare;
+                    let lives = can_run(raid, kept, all);
                     if lives {
                         let name = &device.name;
                         warnings.push(format!(
@@ -254,12 +277,17 @@ impl<'a> Stack<'a> {
         }
         for device in &self.storage().devices {
             let Some(target) = self.mounted_at(&device.key) else { continue };
-            if self.is_rebuilt(&device.key) {
+            // The boot loader is installed by the machine's own programs, and to its own directories.
+            let is_needed_now = ["/", "/boot", "/boot/efi", "/usr", "/etc"].contains(&target);
+            if self.is_rebuilt(&device.key) || self.has_survived(&device.key) && !is_needed_now {
                 continue;
             }
-            let disk = self.storage().disks_below(&device.key).join(", ");
-            let vital = ["/", "/boot", "/boot/efi", "/usr", "/var", "/etc"];
-            if vital.contains(&target) {
+            let below = self.storage().disks_below(&device.key);
+            let disk = Vec::from_iter(
+                below.iter().filter_map(|key| Some(self.storage().device(key)?.name.as_str())),
+            )
+            .join(", ");
+            if is_needed_now || target == "/var" {
                 return Err(RebuildError::Unmapped { what: target.to_owned(), disk });
             }
             if self.is_spare_snapshot(device) {
@@ -272,4 +300,17 @@ impl<'a> Stack<'a> {
         }
         Ok(())
     }
+}
+
+/// All member devices of a btrfs file system.
+pub(super) fn btrfs_devices<'a>(
+    stack: &'a Stack<'_>,
+    fs: &'a FileSystem,
+) -> impl Iterator<Item = &'a Device> {
+    stack.storage().devices.iter().filter(move |device| match &device.content {
+        Some(Content::FileSystem(other)) => {
+            fs.fs_type == "btrfs" && other.fs_type == "btrfs" && fs.uuid.is_some() && other.uuid == fs.uuid
+        }
+        _ => false,
+    })
 }

@@ -1,5 +1,7 @@
 //! Tests with whole captured machines.
 
+mod other_hardware;
+
 use crate::system::action::{Action, DiskIdentity, Operation, Stage};
 use crate::system::model::boot::{Firmware, Loader};
 use crate::system::model::storage::DeviceKind;
@@ -98,8 +100,8 @@ fn a_smaller_disk_is_refused_with_the_bytes_it_lacks_unless_things_may_shrink_an
     let rebuild = planned(&small(), &disks, &with(Room::Fit));
     let (_, start, size) = places(&fed(&rebuild.actions, "partition:disk0"))[2];
     assert!((start + size) * 512 <= 6000 * (1 << 20) - 33 * 512);
-    let message = refused(&small(), &[to_device(SDA, "disk0", "NEW", 4000)], &with(Room::Fit));
-    assert!(message.contains("even with its largest file system made smaller"), "{message}");
+    let message = refused(&small(), &[to_device(SDA, "disk0", "NEW", 3600)], &with(Room::Fit));
+    assert!(message.contains("even with its file systems made smaller"), "{message}");
 }
 
 #[test]
@@ -202,7 +204,7 @@ fn a_disk_that_is_needed_must_be_replaced_and_another_may_be_left_out() {
     let srv = machine.part(&data, 1, 1, 900, fs("zfs", "3", 1));
     machine.fstab("UUID=3", "/srv", &srv);
     let message = refused(&machine, &[to_image(SDB, "disk0", 2000)], &Options::default());
-    assert!(message.starts_with("/ was on the disk disk:serial-S-sda, which no entry"), "{message}");
+    assert!(message.starts_with("/ was on the disk /dev/sda, which no entry"), "{message}");
     let rebuild = planned(&machine, &[to_image(SDA, "disk0", 20_000)], &Options::default());
     assert!(ids(&rebuild.actions).contains(&"fstab:left-out"));
     assert!(rebuild.warnings.iter().any(|warning| warning.starts_with("/srv was on the disk")));
@@ -319,7 +321,7 @@ fn an_interface_keeps_its_name_on_another_card() {
     let action = rebuild.actions.iter().find(|action| action.id == "network:enp3s0").unwrap();
     let Operation::WriteFile { contents, path, .. } = &action.operation else { panic!() };
     assert_eq!(path, "/etc/systemd/network/10-lifeboat-enp3s0.link");
-    assert_eq!(contents, "[Match]\nMACAddress=52:54:00:00:00:01\n\n[Link]\nName=enp3s0\n");
+    assert_eq!(contents, "[Match]\nMACAddress=52:54:00:00:00:01\nPath=*\n\n[Link]\nName=enp3s0\n");
 }
 
 /// Whether the release of `action` has an effect if the machine's tools print `says`.

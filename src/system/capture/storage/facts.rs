@@ -50,6 +50,14 @@ impl Facts {
         block.column(name).or_else(|| self.blkid.get(&block.path)?.get(&other).cloned())
     }
 
+    /// Replaces what is known of the contents of the `probed` devices.
+    pub fn overrule(&mut self, probed: BTreeMap<String, BTreeMap<String, String>>) {
+        for block in self.blocks.iter_mut().filter(|block| probed.contains_key(&block.path)) {
+            block.columns.retain(|name, _| !["fstype", "uuid", "label"].contains(&name.as_str()));
+        }
+        self.blkid.extend(probed);
+    }
+
     /// The type of a device's content, as blkid names it.
     pub fn content_type(&self, block: &Block) -> Option<String> {
         self.column(block, "fstype")

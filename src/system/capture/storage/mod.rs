@@ -16,6 +16,11 @@ use crate::system::parse::{lsblk, mounts};
 use facts::Facts;
 
 pub fn collect(probe: &mut Probe) -> Storage {
+    collect_knowing(probe, "")
+}
+
+/// `probed` is output of blkid that overrules what is cached.
+pub fn collect_knowing(probe: &mut Probe, probed: &str) -> Storage {
     let mut facts = Facts::default();
     if let Some(file) = probe.file("/etc/fstab") {
         facts.fstab = mounts::parse_fstab(&file);
@@ -28,6 +33,7 @@ pub fn collect(probe: &mut Probe) -> Storage {
     }
     if probe.is_live() {
         read_kernel(probe, &mut facts);
+        facts.overrule(lsblk::parse_blkid(probed));
         devices::read(probe, &mut facts);
         facts.follow(|node| probe.link(node));
         contents::read(probe, &mut facts);

@@ -1,0 +1,120 @@
+//! Rebuilds on other disks and cards, with the real tools. What needs a device mapper, or a boot, is in benches/machines.py.
+
+use crate::skip::{are_there, has_root};
+use crate::small_machine::on_machine;
+use crate::sources::among_mounts;
+use crate::world::World;
+
+fn play(script: &str) {
+    on_machine(&[include_str!("../support/other-hardware.sh"), script].concat());
+}
+
+#[test]
+#[ignore = "system"]
+fn a_data_disk_that_has_survived_is_kept_with_its_database() {
+    play(
+        r#"machine 'label: dos\nsize=120MiB, type=83\ntype=83'; data_disk /srv; add 2 /srv/a/inner; echo lost > root/srv/a/inner/file
+        sed -i "s|^UUID=$(uuid ${data}p1)|${data}p1|" root/etc/fstab
+        echo yesterday | tee root/srv/a/other > root/srv/orders; sqlite3 root/srv/app.db 'CREATE TABLE t AS SELECT 1'
+        protect; printf '%s\n' '[[job.files.database]]' 'name = "app"' 'engine = "sqlite"' 'path = "/srv/app.db"' >> own/lifeboat.toml
+        ends 0 inside --config $PWD/own/lifeboat.toml backup files; ends 0 inside backup /srv/orders
+        echo today > root/srv/orders; burn; cksum $data > before
+        blank new 200M; onto 0; told "$data, KEPT"; told 'KEPT as found.*/srv'; told 'app, which has survived'
+        mount ${disk}p1 seen; grep "^UUID=$(uuid ${data}p1) /srv " seen/etc/fstab; test -z "$(find seen/srv -type f)"; umount seen
+        mount ${disk}p2 seen; test $(cat seen/file) = lost; umount seen
+        onto 3 --wipe --before 2999-01-01; told 'not put back to the time'; cksum $data | cmp - before
+        wipefs -aq ${data}p1; onto 3 --wipe; mount ${disk}p1 seen; test $(cat seen/srv/orders) = yesterday"#,
+    );
+}
+
+#[test]
+#[ignore = "system"]
+fn a_bound_directory_is_restored_once_even_if_only_its_second_name_was_saved() {
+    play(
+        r#"machine 'label: dos\ntype=83'; data_disk /data
+        for name in www mail; do
+            mkdir root/data/$name root/var/$name; echo $name > root/data/$name/file; mount --bind root/data/$name root/var/$name
+            echo "/data/$name /var/$name none bind" >> root/etc/fstab
+        done
+        protect; ends 0 inside --config $PWD/own/lifeboat.toml backup files --exclude /data/mail
+        burn; blank new 200M; onto 0 --to-disk $data --confirm $data --wipe
+        mount ${disk}p1 seen; mount ${data}p1 seen/data
+        test "$(find seen/var/www seen/var/mail -type f)$(cat seen/data/*/file | xargs)" = 'mail www'"#,
+    );
+}
+
+#[test]
+#[ignore = "system"]
+fn several_file_systems_shrink_onto_a_disk_with_large_sectors() {
+    play(
+        r#"machine 'label: dos\nstart=63, size=400001, type=83\nstart=409598, type=5\nstart=409600, size=400003, type=83' 400M
+        add 5 /srv; (cd root/srv && seq 3000 | xargs touch); protect; burn
+        blank small 130M; onto 2; told 'too small'; test -z "$(wipefs $disk)"
+        blank new 190M --sector-size 4096; onto 3; told '^smaller */srv'; told 'a BIOS does not start'; test $(grep -c ^partial told) = 2
+        sfdisk --verify $disk; e2fsck -fn ${disk}p1; mount ${disk}p5 seen; test -e seen/3000"#,
+    );
+}
+
+#[test]
+#[ignore = "system"]
+fn a_new_card_takes_the_place_of_the_old_or_the_rescue_says_that_none_does() {
+    play(
+        r#"machine 'label: dos\ntype=83'; old=52:54:00:0d:15:a5 new=52:54:00:00:00:02; mkdir root/etc/netplan
+        for n in $(seq 20); do echo "- $n $old" > root/etc/netplan/$n.yaml; done
+        echo "network: {ethernets: {ens3: {match: {macaddress: $old}}}}" | tee root/etc/licence > root/etc/netplan/50-cloud-init.yaml
+        echo '[{"ifname":"ens3","link_type":"ether","address":"'$old'",
+            "addr_info":[{"family":"inet","local":"192.0.2.10","prefixlen":24,"scope":"global"}]}]' > root/cards
+        stand_in /bin/ip 'case "$*" in *address*) cat /cards ;; esac'; protect; burn; blank new 200M
+        cards; onto 2 --card ens4=$new; told 'old cards are .ens3'; onto 3; told 'no network card takes the place of ens3'
+        cards eno1=52:54:00:00:00:01 eno2=$new; onto 0 --wipe --card ens3=eno2
+        told "^card *ens3 $old, 192.0.2.10/24 *eno2 $new"; told '/etc/licence still names'
+        mount ${disk}p1 seen; grep $new seen/etc/netplan/50*; grep $new seen/etc/systemd/network/10-lifeboat-ens3.link
+        for n in $(seq 20); do grep -x ". $n $new" seen/etc/netplan/$n.yaml; done"#,
+    );
+}
+
+#[test]
+#[ignore = "system"]
+fn a_file_system_that_is_made_otherwise_than_asked_is_reported() {
+    play(
+        r#"machine 'label: dos\ntype=83'; protect; burn; blank new 200M; mount -t tmpfs none /usr/local/sbin
+        echo 'for last; do :; done; /usr/sbin/mkfs.ext4 "$@" && tune2fs -O large_dir $last' | sed '1i#!/bin/sh' |
+            install /dev/stdin /usr/local/sbin/mkfs.ext4
+        onto 3; told '^partial.*/ has gained the feature large_dir'"#,
+    );
+}
+
+/// The stand-in for the boot loader starts nothing.
+#[test]
+#[ignore = "system"]
+fn without_any_kernel_no_kit_boots_and_a_scheduled_drill_rebuilds_outside_the_guest() {
+    if !are_there(&["qemu-system-x86_64"]) {
+        return;
+    }
+    play(
+        r#"machine 'label: dos\ntype=83'; protect; own="--config $PWD/own/lifeboat.toml"
+        ends 2 inside $own kit create --bootable --shares 2/3; told 'no kernel of its own'; test $($LB key list | grep -c kit) = 0
+        sed -i 's/^.job.files.$/&\nschedule = "hourly"\nboot_every = "30d"/' own/lifeboat.toml
+        $LB $own schedule list > told || :; told 'drill-boot-main'
+        burn; [ ! -d /lib/modules ] || mount -t tmpfs none /lib/modules
+        ends 4 $LB drill --boot --boot-timeout 1s --dir .; told 'run as root here'; told 'rebuilt by the drilling machine'"#,
+    );
+}
+
+#[test]
+#[ignore = "system"]
+fn a_rescue_system_gets_an_address_from_a_real_server() {
+    if !has_root() || !are_there(&["busybox", "ip"]) {
+        return;
+    }
+    let script = r#"mount -t tmpfs none /run; ip netns add server; ip netns add client
+        ip -n server link add there up type veth peer name here address 52:54:00:00:00:01 netns client
+        ip -n server address add 192.0.2.1/25 dev there; ip -n client link set here up; ip -n client route add 255.255.255.255 dev here
+        ip netns exec client sh -c 'echo 0 | tee /proc/sys/net/ipv4/conf/*/rp_filter' >&2
+        printf '%s\n' 'interface there' 'start 192.0.2.7' 'end 192.0.2.7' 'max_leases 1' 'lease_file /run/leases' \
+            'option subnet 255.255.255.128' 'option router 192.0.2.1' 'option dns 192.0.2.2 192.0.2.3' 'option mtu 1460' > server.conf
+        ip netns exec server busybox udhcpd -f -a 1 server.conf >&2 & trap "kill $!" EXIT
+        for _ in $(seq 20); do ip netns exec client $LB kit lease 52:54:00:00:00:01 && break; done"#;
+    let Some(run) = among_mounts(&World::new(), script) else { return };
+    assert_eq!(run.stdout, "192.0.2.7/25,192.0.2.1,1460,192.0.2.2 192.0.2.3\n", "{run:?}");
+}
