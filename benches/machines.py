@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""Loses whole machines, and looks whether they come back.
+"""Loses whole machines, and looks whether they come back on other hardware.
 
-Each machine is a Debian in a layout whose firmware, disk sizes and fstab are drawn from a seed. It is started in QEMU,
-gets a database, and is backed up from inside by `setup --whole-machine`. A rescue system with nothing but the kit
-rebuilds it on disks of another size. Started from those, it must describe itself exactly as the original did.
+Each machine is a Debian in a layout whose firmware, disk sizes and fstab are drawn from a seed. It is installed once, and
+its images are kept. In QEMU it gets data, is backed up by `setup --whole-machine`, and makes a kit that boots. That starts
+a machine with another network card and with NVMe disks of another size, and only its questions are answered. The rebuilt
+machine must answer on its old address, and describe itself exactly as the original did.
 
-With --here, this machine installs and rebuilds in images, which is quicker, and also runs `drill --boot`. That needs
-its own kernel to know the layout. All of it needs root.
+With --here, this machine installs in images, and `drill --boot` takes the place of the rescue. That needs its own kernel to
+know the layout. All of it needs root; the layout `installer` also needs debian-installer-12-netboot-amd64.
 """
 
 import argparse
@@ -21,30 +22,17 @@ import tempfile
 import time
 from dataclasses import dataclass
 from pathlib import Path
+from urllib.parse import urlsplit
+
+from guests import NEW_CARD, OLD_CARD, Guest, Wrong, disk, run
 
 SCRIPTS = Path(__file__).resolve().parent / "machines"
-LAYOUTS = ["logical", "plain", "separate", "xfs", "subvolumes", "lvm", "raid", "luks"]
+LAYOUTS = ["installer", "cloud", "dracut", "thin", "mirror", "logical", "plain", "separate", "xfs", "subvolumes", "lvm", "raid", "luks"]
+FIRMWARE = {"installer": "bios", "cloud": "secure", "dracut": "uefi", "thin": "bios", "mirror": "uefi", "logical": "bios", "plain": "uefi"}
+STAGES = ["install", "back_up", "rescue", "compare"]
+NETBOOT = Path("/usr/lib/debian-installer/images/12/amd64/text/debian-installer/amd64")
 PASSPHRASE = "open sesame"
-OVMF = "/usr/share/OVMF/OVMF_{}_4M.fd"
 MIB = 1 << 20
-LIMIT_SECONDS = 3600
-STUCK = ("(initramfs)", "Kernel panic", "emergency mode", "KVM internal error")
-
-# Every system has this unit. It does nothing unless the disk WORK is there, which brings the task and takes its results.
-UNIT = """[Unit]
-After=multi-user.target postgresql.service
-ConditionPathExists=/dev/disk/by-label/WORK
-[Service]
-Environment=HOME=/root
-ExecStart=/bin/sh -c 'mkdir -p /run/work; mount LABEL=WORK /run/work; cd /run/work; \\
-  systemctl is-system-running --wait; sh -ex ./task >out 2>&1; echo $$? >status; sync; systemctl poweroff -f'
-[Install]
-WantedBy=multi-user.target
-"""
-
-
-class Wrong(Exception):
-    """The machine has not come back."""
 
 
 @dataclass
@@ -59,27 +47,21 @@ class Machine:
     @staticmethod
     def drawn(layout: str, seed: int, is_here: bool) -> "Machine":
         draw = random.Random(f"{layout} {seed}")
-        firmware = "bios" if is_here or layout == "logical" else "uefi" if layout == "plain" else draw.choice(["bios", "uefi"])
-        naming = "uuid" if is_here or layout == "raid" else draw.choice(["uuid", "kernel"])
-        old = draw.randrange(2400, 3000)
-        # Only a partition that holds a file system directly can become smaller.
-        change = -150 if layout in ("logical", "plain") and draw.random() < 0.5 else draw.randrange(100, 2000)
+        firmware = "bios" if is_here else FIRMWARE.get(layout) or draw.choice(["bios", "uefi"])
+        naming = "uuid" if is_here or layout in ("raid", "mirror", "dracut") else draw.choice(["uuid", "kernel"])
+        old = draw.randrange(2400, 3000) + (3000 if layout == "installer" else 0)
+        change = -400 if layout in LAYOUTS[:5] or draw.random() < 0.5 else draw.randrange(100, 2000)
         return Machine(layout, seed, firmware, naming, old * MIB, (old + change) * MIB)
 
     def disks(self, work: Path, age: str) -> list[Path]:
-        return [work / f"{age}{number}.img" for number in range(2 if self.layout == "raid" else 1)]
+        """The data disk of `mirror` survives."""
+        own = [work / f"{age}{number}.img" for number in range(2 if self.layout in ("raid", "mirror") else 1)]
+        return own + [work / "data.img"] * (self.layout == "mirror")
 
     def installer(self, base: str, new: str, disks: str) -> str:
-        variables = {**vars(self), "base": base, "new": new, "disks": disks, "passphrase": PASSPHRASE}
+        variables = {**vars(self), "base": base, "new": new, "disks": disks, "passphrase": PASSPHRASE, "card": OLD_CARD}
         lines = "".join(f"{name}={shlex.quote(str(value))}\n" for name, value in variables.items())
         return lines + (SCRIPTS / "install.sh").read_text()
-
-
-def run(*words: str | Path, cwd: Path | None = None, env: dict[str, str] | None = None) -> str:
-    done = subprocess.run(words, cwd=cwd, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-    if done.returncode != 0:
-        raise Wrong(f"{str(words)[:200]} ends with {done.returncode}:\n{done.stdout[-6000:]}")
-    return done.stdout
 
 
 def empty(images: list[Path], size_bytes: int) -> None:
@@ -88,129 +70,163 @@ def empty(images: list[Path], size_bytes: int) -> None:
             file.truncate(size_bytes)
 
 
-def prepare(cache: Path) -> Path:
-    """The system that is installed, with its image for the rescue system beside it."""
-    base = Path(run(SCRIPTS / "base.sh", cache).splitlines()[-1])
-    unit = base / "etc/systemd/system/task.service"
-    if not unit.exists() or unit.read_text() != UNIT or not (cache / "rescue.img").exists():
-        unit.write_text(UNIT)
-        run("systemctl", "--root", base, "enable", "task.service")
-        run("mkfs.ext4", "-qF", "-L", "RESCUE", "-d", base, cache / "rescue.new", "1500M")
-        (cache / "rescue.new").rename(cache / "rescue.img")
-    return base
-
-
 @dataclass
 class Site:
-    """One machine with its files. `work/disk` is the disk WORK."""
+    """One machine with its files. `work/disk` is the disk WORK, which brings a task, takes its results, and has the repository."""
 
     machine: Machine
     work: Path
-    base: Path
-    lifeboat: Path
-    processors: int
+    args: argparse.Namespace
 
-    def boot(self, name: str, task: str, disks: list[Path], is_rescue: bool = False) -> None:
-        """Starts a system with `disks`, and lets it run `task`."""
-        disk, image, console = self.work / "disk", self.work / "work.img", self.work / f"{name}.console"
-        (disk / "task").write_text(task)
-        (disk / "status").unlink(missing_ok=True)
-        run("mkfs.ext4", "-qF", "-O", "^has_journal", "-L", "WORK", "-d", disk, image, "1500M")
-        # Without the processor's help, KVM may start, but runs no ordinary kernel.
-        kvm = "-accel kvm" if {"vmx", "svm"} & set(Path("/proc/cpuinfo").read_text().split()) else ""
-        words = f"qemu-system-x86_64 -machine q35 {kvm} -accel tcg -m 1536 -smp {self.processors} -nodefaults -nic none"
-        words += " -display none -no-reboot -serial stdio -device virtio-rng-pci"
-        for number, one in enumerate([*disks, image]):
-            words += f" -drive if=none,id=d{number},format=raw,cache=unsafe,file={one}"
-            words += f" -device virtio-blk-pci,drive=d{number},serial={one.stem.upper()},bootindex={number + 1}"
-        if self.machine.firmware == "uefi":
-            words += f" -drive if=pflash,format=raw,readonly=on,file={OVMF.format('CODE')}"
-            words += f" -drive if=pflash,format=raw,file={self.work}/variables"
-        if is_rescue:
-            words += f" -drive if=none,id=r,format=raw,snapshot=on,file={self.base.parent}/rescue.img -device virtio-blk-pci,drive=r"
-            words += f" -kernel {self.base}/vmlinuz -initrd {self.base}/initrd.img"
-            words += " -append 'root=LABEL=RESCUE rw console=ttyS0 quiet mitigations=off systemd.mask=postgresql@15-main.service'"
-        self.wait(shlex.split(words), console)
-        shutil.rmtree(disk)
-        disk.mkdir()
-        run("debugfs", "-R", f"rdump / {disk}", image)
-        if not (disk / "status").exists():
-            raise Wrong(f"{name}: the machine has not run its task:\n{console.read_text(errors='replace')[-3000:]}")
-        said = (disk / "out").read_text(errors="replace")
+    def guest(self, age: str) -> Guest:
+        guest = Guest(self.work, self.machine.firmware, self.args.processors)
+        if age == "new":
+            # The cloud kernel has no other driver.
+            guest.card = f"{'e1000e' if self.machine.layout == 'installer' else 'virtio-net-pci'},addr=0x12,mac={NEW_CARD}"
+        return guest
+
+    def disks(self, age: str) -> str:
+        images = self.machine.disks(self.work, age)
+        sectors = "" if self.machine.firmware == "bios" else ",logical_block_size=4096,physical_block_size=4096"
+        # LVM's devices file names a disk by its world-wide name, which virtio does not give.
+        old = "nvme" if self.machine.layout == "dracut" else "virtio-blk-pci"
+        # A new mirror starts from its second half.
+        order = images[1::-1] if age == "new" else images[:2]
+        words = ""
+        for image in images:
+            words += disk(image, f"nvme{sectors}" if image.stem.startswith("new") else old)
+            words += ",bootindex=1" * (image == order[0])
+        return words
+
+    def with_work(self) -> str:
+        run("mkfs.ext4", "-qF", "-O", "^has_journal", "-L", "WORK", "-d", self.work / "disk", self.work / "work.img", "2500M")
+        return disk(self.work / "work.img")
+
+    def perform(self, guest: Guest, name: str, task: str, devices: str) -> None:
+        """Starts a system, and lets it run `task`."""
+        files = self.work / "disk"
+        (files / "task").write_text(task)
+        (files / "status").unlink(missing_ok=True)
+        console = guest.start(name, devices + self.with_work(), [("Please unlock disk", PASSPHRASE)], is_called=name == "compare")
+        shutil.rmtree(files)
+        files.mkdir()
+        run("debugfs", "-R", f"rdump / {files}", self.work / "work.img")
+        if not (files / "status").exists():
+            raise Wrong(f"{name}: the machine has not run its task:\n{console[-3000:]}")
+        said = (files / "out").read_text(errors="replace")
         (self.work / f"{name}.out").write_text(said)
-        if (disk / "status").read_text().strip() != "0":
+        if (files / "status").read_text().strip() != "0":
             raise Wrong(f"{name}:\n{said[-6000:]}")
 
-    @staticmethod
-    def wait(words: list[str], console: Path) -> None:
-        """Runs QEMU until its machine is off or stuck, and types the passphrase whenever it is asked for."""
-        with console.open("wb") as file, subprocess.Popen(words, stdin=subprocess.PIPE, stdout=file, stderr=file) as qemu:
-            typed, end = 0, time.monotonic() + LIMIT_SECONDS
-            while qemu.poll() is None:
-                time.sleep(1)
-                text = console.read_text(errors="replace")
-                if qemu.stdin and text.count("Please unlock disk") > typed:
-                    typed += 1
-                    qemu.stdin.write(f"{PASSPHRASE}\n".encode())
-                    qemu.stdin.flush()
-                if time.monotonic() > end or any(sign in text for sign in STUCK):
-                    qemu.kill()
-
-    def reset_firmware(self) -> None:
-        if self.machine.firmware == "uefi":
-            shutil.copy(OVMF.format("VARS"), self.work / "variables")
-
-    def install(self, is_here: bool) -> None:
-        disks = self.machine.disks(self.work, "old")
-        empty(disks, self.machine.old_bytes)
-        if not is_here:
-            nodes = " ".join(f"/dev/vd{letter}" for letter in "ab"[: len(disks)])
-            self.boot("install", self.machine.installer("/", "/mnt/new", nodes), disks, is_rescue=True)
+    def install(self) -> None:
+        machine, disks = self.machine, self.machine.disks(self.work, "old")
+        shutil.rmtree(self.work / "disk", ignore_errors=True)
+        (self.work / "disk").mkdir(parents=True)
+        kept = self.args.cache / f"{machine.layout}-{machine.seed}"
+        if kept.exists() and not self.args.here:
+            run("cp", "--sparse=always", *machine.disks(kept, "old"), self.work)
             return
-        loop = run("losetup", "--find", "--show", "--partscan", disks[0]).strip()
+        empty(disks, machine.old_bytes)
+        base = Path(run(SCRIPTS / "base.sh", self.args.cache, *{"cloud", "dracut"} & {machine.layout}).splitlines()[-1])
+        run("sh", "-e", SCRIPTS / "units.sh", cwd=base)
+        if self.args.here:
+            self.install_here(base, disks[0])
+            return
+        if machine.layout == "installer":
+            self.run_installer(base)
+        else:
+            self.copy_in_guest(base, len(disks))
+        new = Path(tempfile.mkdtemp(dir=self.args.cache))
+        run("cp", "--sparse=always", *disks, new)
+        new.rename(kept)
+
+    def install_here(self, base: Path, image: Path) -> None:
+        shutil.copy(SCRIPTS / "stick.sh", self.work / "disk")
+        loop = run("losetup", "--find", "--show", "--partscan", image).strip()
         try:
-            run("unshare", "--mount", "sh", "-exc", self.machine.installer(str(self.base), f"{self.work}/new", loop))
+            script = f"program={self.args.lifeboat.resolve()} work={self.work}/disk\n"
+            run("unshare", "--mount", "sh", "-exc", script + self.machine.installer(str(base), f"{self.work}/new", loop))
         finally:
             subprocess.run(["partx", "--delete", loop], check=False, capture_output=True)
             run("losetup", "--detach", loop)
 
+    def copy_in_guest(self, base: Path, count: int) -> None:
+        image, guest = self.work / "base.img", self.guest("old")
+        guest.firmware = guest.firmware.replace("secure", "uefi")
+        run("mkfs.ext4", "-qF", "-L", "BASE", "-d", base, image, "1500M")
+        nodes = "/dev/nvme0n1" if self.machine.layout == "dracut" else " ".join(f"/dev/vd{letter}" for letter in "abc"[:count])
+        line = "root=LABEL=BASE rw console=ttyS0 quiet mitigations=off norandmaps init_on_alloc=0 cloud-init=disabled"
+        line += " systemd.mask=postgresql@15-main.service systemd.mask=NetworkManager.service"
+        devices = f"{self.disks('old')}{disk(image)} -kernel {base}/vmlinuz -initrd {base}/initrd.img -append '{line}'"
+        self.perform(guest, "install", self.machine.installer("/", "/mnt/new", nodes), devices)
+        image.unlink()
+
+    def run_installer(self, base: Path) -> None:
+        mirror, guest = urlsplit((base / "etc/apt/sources.list").read_text().split()[1]), self.guest("old")
+        answers = (SCRIPTS / "preseed.cfg").read_text().replace("@HOST@", mirror.netloc).replace("@DIRECTORY@", mirror.path)
+        (self.work / "preseed.cfg").write_text(answers)
+        shutil.copy(SCRIPTS / "units.sh", self.work)
+        run("sh", "-c", f"ls preseed.cfg units.sh | cpio -o -H newc | gzip | cat {NETBOOT}/initrd.gz - > initrd", cwd=self.work)
+        guest.is_closed = False
+        line = "priority=critical DEBIAN_FRONTEND=text --- console=ttyS0 quiet mitigations=off norandmaps init_on_alloc=0"
+        console = guest.start("install", f"{self.disks('old')} -kernel {NETBOOT}/linux -initrd {self.work}/initrd -append '{line}'", [])
+        if "Requesting system reboot" not in console:
+            raise Wrong(f"install:\n{console[-3000:]}")
+
     def back_up(self) -> None:
-        shutil.copy(self.lifeboat, self.work / "disk/lifeboat")
+        shutil.copy(self.args.lifeboat, self.work / "disk/lifeboat")
         shutil.copy(SCRIPTS / "describe.sh", self.work / "disk")
         task = f"seed={self.machine.seed}\n{(SCRIPTS / 'live.sh').read_text()}"
-        self.boot("backup", task, self.machine.disks(self.work, "old"))
+        self.perform(self.guest("old"), "backup", task, self.disks("old"))
 
-    def rescue(self, is_here: bool) -> None:
-        """Types what the kit's page says. Passphrases and confirmations come as options, for there is no terminal."""
-        disks = self.machine.disks(self.work, "new")
-        opening = "tar xf kit.tar\nlifeboat-kit/lifeboat kit open --passphrase-file kit.pass"
-        if not is_here:
-            empty(disks, self.machine.new_bytes)
-            options = "".join(f" --to-disk {disk.stem.upper()} --confirm {disk.stem.upper()}" for disk in disks)
-            options += " --secret luks-root=luks.pass --secret luks-data=luks.pass"
-            (self.work / "disk/luks.pass").write_text(PASSPHRASE)
-            entry = "efibootmgr | grep debian" if self.machine.firmware == "uefi" else ""
-            self.boot("rescue", f"{opening}\nlifeboat-kit/lifeboat rescue lost{options}\n{entry}", disks, is_rescue=True)
+    def rescue(self) -> None:
+        if self.args.here:
+            self.open_stick()
+            self.drill()
             return
-        home = self.work / "home"
+        new = [image for image in self.machine.disks(self.work, "new") if image.stem.startswith("new")]
+        empty(new, self.machine.new_bytes)
+        device = "ide-cd" if self.machine.layout in ("cloud", "thin") else "usb-storage"
+        medium = " -device qemu-xhci" + disk(self.work / "disk/kit.iso", device) + ",bootindex=0"
+        console = self.guest("new").start("rescue", self.disks("new") + self.with_work() + medium, self.answers())
+        if "lost is back" not in console:
+            raise Wrong(f"rescue:\n{console[-6000:]}")
+
+    def open_stick(self) -> None:
+        """Its repository has no whole machine, and is not where it was: so it gets only as far as the rescue's refusal."""
+        run("mkfs.ext4", "-qF", "-d", self.work / "disk/early/repo", self.work / "early.img", "32M")
+        devices = disk(self.work / "early.img") + disk(self.work / "disk/kit.iso") + ",bootindex=0"
+        console = self.guest("new").start("stick", devices, self.answers())
+        if "no job of it saves /" not in console:
+            raise Wrong(f"stick:\n{console[-3000:]}")
+
+    def answers(self) -> list[tuple[str, str]]:
+        answers = [("Press Enter", ""), ("(Enter:", ""), ("that encrypted disk", PASSPHRASE)]
+        answers += [(f"Type its name (/dev/nvme{number}n1)", f"nvme{number}n1") for number in range(2)]
+        return [*answers, ("Passphrase of the kit", (self.work / "disk/kit.pass").read_text().strip())]
+
+    def drill(self) -> None:
+        home = Path(tempfile.mkdtemp(dir=self.work))
         places = {"LIFEBOAT_CONFIG": "lifeboat.toml", "LIFEBOAT_STATE_DIR": "state", "LIFEBOAT_CACHE_DIR": "cache", "HOME": ""}
         environment = {"PATH": os.environ["PATH"], **{name: str(home / place) for name, place in places.items()}}
-        home.mkdir()
-        script = f"""{opening} --repo "$PWD/repo"
-            mount -t tmpfs none /mnt
-            lifeboat-kit/lifeboat rescue lost --to-disk image:{disks[0]} --size {self.machine.new_bytes}
-            lifeboat-kit/lifeboat drill --boot --dir {self.work} --check 'cmp /srv/orders /home/alice/letters' \\
-              --check 'runuser -u postgres -- psql -Atc "SELECT count(*) FROM ledger" shop | grep -x 20000'
+        script = f"""tar xf kit.tar
+            lifeboat-kit/lifeboat kit open --passphrase-file kit.pass --repo "$PWD/repo"
+            lifeboat-kit/lifeboat drill --boot --dir {self.work} --check 'sh /root/.describe.sh | diff /root/.before -'
+            lifeboat-kit/lifeboat drill show | grep 'rebuilt by its rescue system'
             lifeboat-kit/lifeboat drill report --format html | grep -c 'data:image/png;base64,iVBOR'
             lifeboat-kit/lifeboat status --refresh | grep booted"""
-        said = run("unshare", "--mount", "sh", "-exc", script, cwd=self.work / "disk", env=environment)
-        (self.work / "rescue.out").write_text(said)
+        (self.work / "drill.out").write_text(run("sh", "-exc", script, cwd=self.work / "disk", env=environment))
 
     def compare(self) -> None:
-        self.boot("compare", "sh describe.sh > after", self.machine.disks(self.work, "new"))
-        before, after = ((self.work / "disk" / name).read_text().splitlines() for name in ("before", "after"))
-        if before != after or not any(line.startswith("20000|") for line in after):
+        if self.args.here:
+            return
+        guest = self.guest("new")
+        self.perform(guest, "compare", "sh describe.sh > after; sleep 15", self.disks("new"))
+        before, after = ((self.work / "disk" / name).read_text(errors="replace").splitlines() for name in ("before", "after"))
+        if before != after:
             raise Wrong("it differs:\n" + "\n".join(difflib.unified_diff(before, after, lineterm="", n=0)))
+        if guest.answer != "lost":
+            raise Wrong("it does not answer on its old address")
 
 
 def main() -> int:
@@ -221,31 +237,25 @@ def main() -> int:
     parser.add_argument("--here", action="store_true")
     parser.add_argument("--processors", type=int, default=2)
     parser.add_argument("--cache", type=Path, default=Path.home() / ".cache/lifeboat-ci/machine")
-    parser.add_argument("--keep", action="store_true", help="keep the disks and the logs")
-    args = parser.parse_args()
-    base, wrong = prepare(args.cache), 0
+    parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the disks and the logs there")
+    parser.add_argument("--stages", nargs="+", choices=STAGES, default=STAGES, help="with --keep, go on from an earlier run")
+    args, wrong = parser.parse_args(), 0
     for layout in args.layouts:
-        machine = Machine.drawn(layout, args.seed, args.here)
-        work, begun = Path(tempfile.mkdtemp(prefix=f"lifeboat-{layout}-", dir="/var/tmp")), time.monotonic()
-        (work / "disk").mkdir()
-        site = Site(machine, work, base, args.lifeboat, args.processors)
+        machine, times = Machine.drawn(layout, args.seed, args.here), []
+        work = args.keep.resolve() / layout if args.keep else Path(tempfile.mkdtemp(prefix=f"lifeboat-{layout}-", dir="/var/tmp"))
         try:
-            site.reset_firmware()
-            site.install(args.here)
-            site.back_up()
-            site.reset_firmware()
-            site.rescue(args.here)
-            # It must also start where the firmware has no entry for it.
-            site.reset_firmware()
-            site.compare()
-            result = "came back"
+            for stage in args.stages:
+                begun = time.monotonic()
+                getattr(Site(machine, work, args), stage)()
+                times.append(f"{stage} {time.monotonic() - begun:.0f} s")
+            result = "came back" if "compare" in args.stages else "not compared"
         except Wrong as error:
             result, wrong = f"WRONG: {error}", wrong + 1
         finally:
             if not args.keep:
                 shutil.rmtree(work)
         sizes = f"{machine.old_bytes // MIB} to {machine.new_bytes // MIB} MiB"
-        print(f"{layout}, {machine.firmware}, by {machine.naming}, {sizes}, {time.monotonic() - begun:.0f} s: {result}", flush=True)
+        print(f"{', '.join([layout, machine.firmware, f'by {machine.naming}', sizes, *times])}: {result}", flush=True)
     return 1 if wrong else 0
 
 

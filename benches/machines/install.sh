@@ -93,6 +93,39 @@ lvm() {
   add "$(part "$first" 1)" /boot
 }
 
+cloud() {
+  table "$first" gpt type=linux
+  add "$(part "$first" 1)" /
+}
+
+dracut() {
+  table "$first" gpt size=350MiB type=lvm
+  vgcreate -q lost "$(part "$first" 2)"
+  lvcreate -qy -n root -l 60%FREE lost
+  lvcreate -qy -n home -l 100%FREE lost
+  add /dev/mapper/lost-root / xfs
+  add /dev/mapper/lost-home /home xfs
+  add "$(part "$first" 1)" /boot xfs
+}
+
+# As Proxmox has it.
+thin() {
+  table "$first" gpt type=lvm
+  volumes "$(part "$first" 1)"
+  lvcreate -qy --type thin-pool -n data -l 90%FREE lost
+  lvcreate -qy --thinpool data -n vm-100-disk-0 -V 200m lost
+  head -c 8M /dev/urandom > /dev/lost/vm-100-disk-0
+  echo type=linux | sfdisk -q --no-reread --no-tell-kernel /dev/lost/vm-100-disk-0
+}
+
+# Each half has an EFI system partition, of which one is mounted.
+mirror() {
+  data=${disks##* } disks=${disks% *}
+  raid
+  add "$data" /data
+  mkfs.vfat "$(part "${disks##* }" 15)"
+}
+
 raid() {
   for disk in $disks; do table "$disk" gpt type=raid; done
   mdadm --create /dev/md0 -q --run --assume-clean --level=1 --raid-devices=2 --homehost=lost \
@@ -116,10 +149,40 @@ luks() {
   install -D -m 600 /run/data.key "$new/etc/data.key"
 }
 
+# Each of these ties the address to the card: by its name, or by $card, its hardware address.
+network() {
+  case $layout in
+    cloud)
+      mkdir -p var/lib/cloud/seed/nocloud
+      echo '{instance-id: first, local-hostname: lost}' > var/lib/cloud/seed/nocloud/meta-data
+      printf '%s\n' '#cloud-config' 'locale: false' > var/lib/cloud/seed/nocloud/user-data
+      echo "{version: 2, ethernets: {ens3: {match: {macaddress: '$card'}, set-name: ens3, addresses: [10.0.2.50/24],
+        routes: [{to: 0.0.0.0/0, via: 10.0.2.2}]}}}" > var/lib/cloud/seed/nocloud/network-config
+      systemctl --root . enable systemd-networkd
+      ;;
+    dracut)
+      printf '%s\n' '[connection]' id=enp0s16 type=ethernet interface-name=enp0s16 '[ethernet]' "mac-address=$card" '[ipv4]' \
+        method=manual address1=10.0.2.50/24,10.0.2.2 | install -m 600 /dev/stdin etc/NetworkManager/system-connections/enp0s16.nmconnection
+      ;;
+    mirror)
+      printf '%s\n' '[Match]' "MACAddress=$card" '[Network]' Address=10.0.2.50/24 Gateway=10.0.2.2 > etc/systemd/network/20-wired.network
+      systemctl --root . enable systemd-networkd
+      ;;
+    thin) static vmbr0 'bridge-ports enp0s16' 'bridge-fd 0' ;;
+    *) static enp0s16 ;;
+  esac
+}
+
+static() {
+  name=$1
+  shift
+  printf '%s\n' "auto $name" "iface $name inet static" 'address 10.0.2.50/24' 'gateway 10.0.2.2' "$@" >> etc/network/interfaces
+}
+
 mkdir -p "$new"
 swap_file=
 "$layout"
-if [ "$firmware" = uefi ]; then
+if [ "$firmware" != bios ]; then
   mkfs.vfat "$(part "$first" 15)"
   attach "$(part "$first" 15)" /boot/efi vfat umask=0077
 fi
@@ -134,15 +197,23 @@ if [ -n "$swap_file" ]; then
 fi
 printf %b "$fstab" > etc/fstab
 printf %b "$crypttab" > etc/crypttab
-[ "$layout" != raid ] || mdadm --detail --scan >> etc/mdadm/mdadm.conf
+case $layout in raid | mirror) mdadm --detail --scan >> etc/mdadm/mdadm.conf ;; esac
 echo lost > etc/hostname
-# An emulated processor that shares its core needs longer than systemd waits.
-mkdir -p etc/systemd/system.conf.d
-printf '%s\n' '[Manager]' DefaultTimeoutStartSec=600 DefaultDeviceTimeoutSec=600 > etc/systemd/system.conf.d/slow.conf
-printf '%s\n' GRUB_TIMEOUT=0 GRUB_TERMINAL=console 'GRUB_CMDLINE_LINUX="console=ttyS0 quiet mitigations=off"' > etc/default/grub
+network
+# With these options, an emulated processor starts programs twice as fast.
+printf '%s\n' GRUB_TIMEOUT=0 GRUB_TERMINAL=console 'GRUB_CMDLINE_LINUX="console=ttyS0 quiet mitigations=off norandmaps init_on_alloc=0"' > etc/default/grub
 for directory in dev proc sys run; do mount --bind "/$directory" "$directory"; done
-[ "$layout" != raid ] && [ "$layout" != luks ] || chroot . update-initramfs -u
-if [ "$firmware" = uefi ]; then
+case $layout in
+  raid | mirror | luks) chroot . update-initramfs -u ;;
+  dracut)
+    sed -i 's/# use_devicesfile = 0/use_devicesfile = 1/' etc/lvm/lvm.conf
+    mkdir -p etc/lvm/devices
+    chroot . lvm vgimportdevices lost
+    printf '%s\n' hostonly=yes 'compress="zstd -1"' > etc/dracut.conf.d/own.conf
+    sed -i 's#quiet#& rd.lvm.lv=lost/root#' etc/default/grub
+    ;;
+esac
+if [ "$firmware" != bios ]; then
   mount --bind /sys/firmware/efi/efivars sys/firmware/efi/efivars
   chroot . grub-install --target=x86_64-efi --bootloader-id=debian
   chroot . grub-install --target=x86_64-efi --no-nvram --removable
@@ -153,5 +224,14 @@ chroot . update-grub
 # Without udev, that names the device as this system has it.
 sed -i -E "s#root=/dev/(loop|vd)[^ ]*#root=UUID=$(uuid "$(findmnt -nvo SOURCE "$new")")#" boot/grub/grub.cfg
 chroot . useradd -u 2345 -m alice
+# Emulated, a rescue system takes minutes to make.
+if [ -n "$program" ]; then
+  mount --bind "$work" mnt
+  cp "$program" mnt/lifeboat
+  chroot . env -i PATH=/mnt:/usr/bin:/usr/sbin HOME=/mnt/early sh -ex /mnt/stick.sh
+  # So does a rebuild of what this layout does not need.
+  (cd usr/share/initramfs-tools/hooks && rm btrfs crypt* dmsetup lvm2 mdadm thin* xfs ../scripts/*/crypt* ../scripts/*/mdadm)
+  rm -r usr/lib/python3* usr/lib/grub/x86_64-efi
+fi
 cd /
 umount -R "$new"

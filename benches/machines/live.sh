@@ -1,6 +1,7 @@
 # shellcheck shell=sh disable=SC2154
 # Run in the machine that is going to be lost: gives it data and services, and sets up its backups as its owner would.
-runuser -u postgres -- psql -q -v ON_ERROR_STOP=1 << END
+echo 0 > /proc/sys/kernel/randomize_va_space
+[ ! -e /etc/postgresql ] || runuser -u postgres -- psql -q -v ON_ERROR_STOP=1 << END
 CREATE ROLE shop LOGIN PASSWORD 'of the shop';
 CREATE DATABASE shop OWNER shop;
 \c shop
@@ -12,7 +13,23 @@ printf '%s\n' '[Service]' 'ExecStart=/usr/bin/tail -f /srv/orders' StandardOutpu
   WantedBy=multi-user.target > /etc/systemd/system/shop.service
 systemctl enable --now shop.service
 systemctl disable --now cron.service
-install lifeboat /usr/local/bin/
+PATH=$PATH:$PWD
 echo 'a long passphrase for the kit' > kit.pass
-lifeboat setup --whole-machine --repo /run/work/repo --tell nobody --schedule never --kit kit.tar --new-passphrase-file kit.pass --yes
-sh describe.sh > before
+[ ! -d /data ] || echo yesterday > /data/orders
+setup() {
+  lifeboat setup --whole-machine --repo /run/work/repo --tell nobody --schedule never --kit kit.tar --new-passphrase-file kit.pass --yes
+}
+if [ -e kit.iso ]; then
+  # A drill finds these in the backup.
+  cp describe.sh /root/.describe.sh
+  sh describe.sh | tee before > /root/.before
+  setup
+else
+  setup
+  [ ! -e /dev/lost/vm-100-disk-0 ] || lifeboat backup /dev/lost/vm-100-disk-0
+  lifeboat kit create --bootable --output kit.tar
+  lifeboat status | tee status.txt | grep -c 'kit create' | grep -x 0
+  [ ! -d /data ] || echo today > /data/orders
+  sh describe.sh > before
+fi
+[ ! -e /etc/postgresql ] || grep '^20000|' before

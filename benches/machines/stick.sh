@@ -1,0 +1,22 @@
+# shellcheck shell=sh
+# Run in a system that has not started yet: makes a kit that boots, for a repository with one directory, and examines it.
+mkdir "$HOME"
+cd "$HOME" || exit
+echo 'a long passphrase for the kit' > kit.pass
+lifeboat setup /home --repo "$HOME/repo" --tell nobody --schedule never --kit kit.tar --new-passphrase-file kit.pass --yes
+lifeboat kit create --bootable --output open.tar --key-inside 2>&1 | grep 'cannot have its key inside'
+# This makes the hooks of initramfs-tools copy key files.
+echo 'a key of a disk' > /etc/disk.key
+echo 'KEYFILE_PATTERN=/etc/*.key' >> /etc/cryptsetup-initramfs/conf-hook
+lifeboat kit create --bootable --output kit.iso
+secrets=$(cat kit.pass /etc/disk.key && grep SECRET .config/lifeboat/lifeboat.key)
+{ cat kit.iso && zstd -dc /var/lib/lifeboat-rescue/initrd; } | grep -acF "$secrets" | grep -x 0
+
+lifeboat status | grep -c 'bootable' | grep -x 0
+sed -i.old 's/^VERSION_ID=.*/VERSION_ID=99/' /etc/os-release
+lifeboat status | grep 'image is from an earlier release'
+mv /etc/os-release.old /etc/os-release
+lifeboat kit create --output kit.tar
+lifeboat status | grep 'kit create --bootable'
+mv kit.iso /mnt
+rm kit.tar
