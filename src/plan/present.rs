@@ -24,12 +24,13 @@ pub fn look(nodes: BTreeMap<String, String>, interrupt: &Interrupt) -> Present {
     if nodes.is_empty() {
         return Present { mkfs_help, ..Present::default() };
     }
-    let contents =
-        signatures().into_iter().filter(|one| nodes.values().all(|node| *node != one.disk)).collect();
+    let (overwritten, contents) =
+        signatures().into_iter().partition(|one| nodes.values().any(|node| *node == one.disk));
     Present {
         nodes,
         cards: cards(),
         contents,
+        overwritten,
         has_secure_boot: capture::boot_now(interrupt).secure_boot == Some(true),
         mkfs_help,
     }
@@ -51,11 +52,13 @@ pub fn signatures() -> Vec<Signature> {
         let nodes = [&disk.name].into_iter().chain(&disk.partitions).map(|name| format!("/dev/{name}"));
         let words = ["-c", "/dev/null", "-o", "export"].map(str::to_owned).into_iter().chain(nodes);
         let found = parse_blkid(&output(Invocation::new("blkid", words))).into_values();
-        all.extend(
-            found.filter_map(|mut tags| {
-                Some(Signature { disk: disk.path.clone(), uuid: tags.remove("UUID")? })
-            }),
-        );
+        all.extend(found.filter_map(|mut tags| {
+            Some(Signature {
+                disk: disk.path.clone(),
+                serial: disk.serial.clone(),
+                uuid: tags.remove("UUID")?,
+            })
+        }));
     }
     all
 }

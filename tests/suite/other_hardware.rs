@@ -22,7 +22,7 @@ fn a_data_disk_that_has_survived_is_kept_with_its_database() {
         blank new 200M; onto 0; told "$data, KEPT"; told 'KEPT as found.*/srv'; told 'app, which has survived'
         mount ${disk}p1 seen; grep "^UUID=$(uuid ${data}p1) /srv " seen/etc/fstab; test -z "$(find seen/srv -type f)"; umount seen
         mount ${disk}p2 seen; test $(cat seen/file) = lost; umount seen
-        onto 3 --wipe --before 2999-01-01; told 'not put back to the time'; cksum $data | cmp - before
+        onto 3 --wipe --before 2999-01-01; told 'not put back to the time'; told '^partial.*half filled'; cksum $data | cmp - before
         wipefs -aq ${data}p1; onto 3 --wipe; mount ${disk}p1 seen; test $(cat seen/srv/orders) = yesterday"#,
     );
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::system::action::same_number;
 use crate::system::model::boot::Firmware;
 use crate::system::model::storage::content::Content;
 use crate::system::model::storage::{Device, DeviceKind};
@@ -62,7 +63,26 @@ pub(super) fn compare_disks(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<
             size(stack.size(&device.key)),
         );
     }
+    let doubtful =
+        BTreeSet::from_iter(stack.survivors.values().filter(|here| may_be_unfinished(stack, here)));
+    rebuild.hardware.lacks.extend(doubtful.into_iter().map(|here| {
+        format!("{here} is kept, but an earlier rebuild may have made it, and left it half filled; if so, rebuild on it too")
+    }));
     note_twins(stack, &mut rebuild.warnings)
+}
+
+/// A rebuild gives its disks the old UUIDs before it fills them. Where serial numbers do not tell such a disk from the original,
+/// the other disks of that rebuild do.
+fn may_be_unfinished(stack: &Stack<'_>, here: &str) -> bool {
+    let present = &stack.options.present;
+    let old = Vec::from_iter(stack.storage().devices.iter().filter_map(|device| match &device.kind {
+        DeviceKind::Disk(disk) if !stack.is_rebuilt(&device.key) => disk.serial.as_ref(),
+        _ => None,
+    }));
+    match present.contents.iter().find(|one| one.disk == here).and_then(|one| one.serial.as_ref()) {
+        Some(serial) if !old.is_empty() => !old.iter().any(|old| same_number(old, serial)),
+        _ => present.overwritten.iter().any(|one| stack.devices().any(|device| one.is_of(device))),
+    }
 }
 
 /// An old disk that is replaced, and still there, has the UUIDs of the new one.

@@ -15,6 +15,8 @@ pub struct Present {
     pub cards: Vec<Card>,
     /// What the disks hold that are not overwritten.
     pub contents: Vec<Signature>,
+    /// What the others hold.
+    pub overwritten: Vec<Signature>,
     pub has_secure_boot: bool,
     /// What `mkfs` says about its features, by the type of file system.
     pub mkfs_help: BTreeMap<String, String>,

@@ -12,6 +12,7 @@ use crate::system::model::storage::{Device, DeviceKind, Raid, Storage};
 pub struct Signature {
     /// The node of the whole disk.
     pub disk: String,
+    pub serial: Option<String>,
     pub uuid: String,
 }
 

@@ -56,11 +56,18 @@ fn an_array_of_data_disks_survives_only_with_enough_members() {
         raid.level = level.into();
         machine.fstab("UUID=da7a", "/srv", &array);
         let mut options = fitting();
-        options.present.contents = vec![Signature { disk: "/dev/sdx".into(), uuid: "AAB-B".into() }; left];
+        options.present.contents =
+            vec![
+                Signature { disk: "/dev/sdx".into(), serial: Some("S-sdc".into()), uuid: "AAB-B".into() };
+                left
+            ];
         let rebuild = planned(&machine, &[to_device(SDA, "disk0", "N", 10_000)], &options);
         assert_eq!(rebuild.hardware.keeps("/srv/orders"), is_kept, "{level} {left}");
         assert_eq!(rebuild.actions.iter().any(|action| action.id == "fstab:left-out"), !is_kept);
-        assert!(!rebuild.hardware.keeps("/srv2"));
+        assert!(!rebuild.hardware.keeps("/srv2") && rebuild.hardware.lacks.is_empty());
+        options.present.contents.iter_mut().for_each(|one| one.serial = Some("another".into()));
+        let rebuild = planned(&machine, &[to_device(SDA, "disk0", "N", 10_000)], &options);
+        assert_eq!(rebuild.hardware.lacks.concat().contains("half filled"), left > 0);
     }
 }
 
