@@ -80,7 +80,7 @@ fn the_configuration_check_lists_all_mistakes_with_their_places() {
          expected one of repository, sources, files_from, compose, pause, pause_limit, exclude_covered, stream, database, host, tags, exclude, \
          iexclude, exclude_files, exclude_caches, exclude_if_present, exclude_larger_than, exclude_xattrs, \
          nodump, one_file_system, ignore_ctime, ignore_inode, with_atime, compression, read_concurrency, \
-         system, luks_headers, boot_checks, boot_may_fail, freeze, snapshot, hooks, schedule, retention, \
+         system, luks_headers, boot_checks, boot_may_fail, boot_every, freeze, snapshot, hooks, schedule, retention, \
          retention_hosts, notify, objectives\n  \
          did you mean `sources`?\n3 mistakes\n"
     );
