@@ -2,7 +2,7 @@
 # Plays at full length what the tests only sample: every cell of their tables, and many more seeds. Takes hours, and
 # needs root, as .ci/system does. `LIFEBOAT_TEST_SEED=N` gives the property tests other cases.
 #
-#     benches/campaigns.sh [tests] [system] [converge] [rules] [ledger] [machines] [journeys] [year] [disks] [buckets]
+#     benches/campaigns.sh [tests] [system] [converge] [rules] [ledger] [machines] [journeys] [year] [disks] [buckets] [loads]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -12,7 +12,16 @@ cargo build
 program=$(realpath "${CARGO_TARGET_DIR:-target}/debug/lifeboat")
 long=(LIFEBOAT_TEST_{CAMPAIGN=1,COLLECT_RUNS=300,CHAOS_RUNS=100,SECTORS=400,ATTACKS=50,HISTORIES=20,SEEDS=10,LIFE_ROUNDS=10})
 
-[ $# -gt 0 ] || set -- tests system converge rules ledger machines journeys year disks buckets
+# PostGIS and pg_cron for both versions of PostgreSQL. conda-forge has no pg_cron, so PG_CRON_SOURCE names its source, 1.6.7 or later.
+extensions() {
+  compgen -G '/usr/lib/postgresql/*/lib/postgis-3.so' >/dev/null || apt-get install -y -q --no-install-recommends postgresql-postgis
+  conda POSTGIS_18 postgis-18 postgres postgis postgresql=18
+  [ ! -e "$POSTGIS_18/../lib/pg_cron.so" ] || return 0
+  echo '#include <locale.h>' >"$POSTGIS_18/../include/xlocale.h"
+  make -C "${PG_CRON_SOURCE:?}" PG_CONFIG="$POSTGIS_18/pg_config" CC=gcc CFLAGS='-O1 -fPIC -w' with_llvm=no install
+}
+
+[ $# -gt 0 ] || set -- tests system converge rules ledger machines journeys year disks buckets loads
 failed=()
 for campaign; do
   case $campaign in
@@ -29,6 +38,11 @@ for campaign; do
       conda LIFEBOAT_TEST_GARAGE garage garage garage
       command -v radosgw >/dev/null || apt-get install -y -q --no-install-recommends radosgw ceph-mon ceph-osd
       printf '%s\n' minio garage ceph | LB=$program xargs -n 1 tests/buckets/run
+      ;;
+    loads)
+      extensions
+      printf '%s\n' postgres\ {"$(dirname /usr/lib/postgresql/*/bin/initdb)","$POSTGIS_18"} mysql\ {/usr/bin,"$LIFEBOAT_TEST_MYSQL_8","$LIFEBOAT_TEST_MYSQL"} |
+        LB=$program KILLS=${KILLS:-20} xargs -n 2 tests/loads/run
       ;;
     *) echo "there is no campaign $campaign" >&2 && false ;;
   esac || failed+=("$campaign")

@@ -354,6 +354,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;wal;push' {
             [CompletionResult]::new('--key', '--key', [CompletionResultType]::ParameterName, 'Use the key that `wal setup` has written to this file')
+            [CompletionResult]::new('--waiting-limit', '--waiting-limit', [CompletionResultType]::ParameterName, 'Give the file up, with exit status 0, if so much WAL waits behind it; that leaves a gap')
             [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]')
@@ -384,6 +385,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;wal;fetch' {
             [CompletionResult]::new('--system', '--system', [CompletionResultType]::ParameterName, 'The cluster''s system identifier [default: that of the data directory in which this runs]')
+            [CompletionResult]::new('--key', '--key', [CompletionResultType]::ParameterName, 'Use the key that `database restore --standby` has written to this file')
             [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]')
@@ -1942,7 +1944,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--only', '--only', [CompletionResultType]::ParameterName, 'Only this database of a dump that contains several; may be given several times')
             [CompletionResult]::new('--as', '--as', [CompletionResultType]::ParameterName, 'Load the database under this name, beside the live one')
             [CompletionResult]::new('--table', '--table', [CompletionResultType]::ParameterName, 'Only this table, with its keys, indexes, policies and grants; may be given several times')
-            [CompletionResult]::new('--jobs', '--jobs', [CompletionResultType]::ParameterName, 'The number of connections that load a PostgreSQL database [default: one for each CPU, at most 8]')
+            [CompletionResult]::new('--jobs', '--jobs', [CompletionResultType]::ParameterName, 'The number of connections that load and compare a database [default: one for each CPU, at most 8]')
             [CompletionResult]::new('--at', '--at', [CompletionResultType]::ParameterName, 'Recover a PostgreSQL cluster to a time, `latest`, a position in its WAL, or a restore point')
             [CompletionResult]::new('--timeline', '--timeline', [CompletionResultType]::ParameterName, 'Follow this timeline, not the one that was in use at the target')
             [CompletionResult]::new('--map', '--map', [CompletionResultType]::ParameterName, 'Put a tablespace, by its name or location, or pg_wal into DIR; may be given several times')

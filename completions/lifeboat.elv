@@ -344,6 +344,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;wal;push'= {
             cand --key 'Use the key that `wal setup` has written to this file'
+            cand --waiting-limit 'Give the file up, with exit status 0, if so much WAL waits behind it; that leaves a gap'
             cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]'
@@ -373,6 +374,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;wal;fetch'= {
             cand --system 'The cluster''s system identifier [default: that of the data directory in which this runs]'
+            cand --key 'Use the key that `database restore --standby` has written to this file'
             cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]'
@@ -1882,7 +1884,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --only 'Only this database of a dump that contains several; may be given several times'
             cand --as 'Load the database under this name, beside the live one'
             cand --table 'Only this table, with its keys, indexes, policies and grants; may be given several times'
-            cand --jobs 'The number of connections that load a PostgreSQL database [default: one for each CPU, at most 8]'
+            cand --jobs 'The number of connections that load and compare a database [default: one for each CPU, at most 8]'
             cand --at 'Recover a PostgreSQL cluster to a time, `latest`, a position in its WAL, or a restore point'
             cand --timeline 'Follow this timeline, not the one that was in use at the target'
             cand --map 'Put a tablespace, by its name or location, or pg_wal into DIR; may be given several times'

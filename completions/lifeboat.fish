@@ -312,6 +312,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from list" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l key -d 'Use the key that `wal setup` has written to this file' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l waiting-limit -d 'Give the file up, with exit status 0, if so much WAL waits behind it; that leaves a gap' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
@@ -336,6 +337,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l system -d 'The cluster\'s system identifier [default: that of the data directory in which this runs]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l key -d 'Use the key that `database restore --standby` has written to this file' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
@@ -1622,7 +1624,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l only -d 'Only this database of a dump that contains several; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l as -d 'Load the database under this name, beside the live one' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l table -d 'Only this table, with its keys, indexes, policies and grants; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l jobs -d 'The number of connections that load a PostgreSQL database [default: one for each CPU, at most 8]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l jobs -d 'The number of connections that load and compare a database [default: one for each CPU, at most 8]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l at -d 'Recover a PostgreSQL cluster to a time, `latest`, a position in its WAL, or a restore point' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l timeline -d 'Follow this timeline, not the one that was in use at the target' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l map -d 'Put a tablespace, by its name or location, or pg_wal into DIR; may be given several times' -r

@@ -1,9 +1,11 @@
 //! Collects what restores must protect on this machine, and the user's consent to trust removed keys.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use crate::app::context::{Context, RepositoryChoice};
 use crate::app::exit::Failure;
+use crate::app::passwords::JobPasswords;
 use crate::app::secrets::PassphraseSource;
 use crate::plan::safeguards::Safeguards;
 use crate::restore::guard::Protected;
@@ -31,7 +33,9 @@ impl TrustedArg {
 /// The safeguards of plans and database loads that read from `choice`.
 pub fn safeguards(choice: &RepositoryChoice, context: &Context) -> Result<Safeguards, Failure> {
     let protected = protected(Some(choice), context)?;
-    Ok(Safeguards { protected, trusts_removed_keys: context.trusts_removed_keys.get() })
+    let passwords =
+        Arc::new(JobPasswords::new(context.settings()?.job.values().flat_map(|job| &job.database)));
+    Ok(Safeguards { protected, trusts_removed_keys: context.trusts_removed_keys.get(), passwords })
 }
 
 /// The local files of `choice`, the repository in use, of the configured ones, and of Lifeboat itself.

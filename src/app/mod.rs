@@ -21,6 +21,7 @@ pub mod new_keys;
 pub mod opening;
 pub mod operator;
 pub mod output;
+pub mod passwords;
 pub mod plan_file;
 pub mod published;
 pub mod replicas;

@@ -22,6 +22,7 @@ pub mod load;
 pub mod manifest;
 pub mod mysql;
 pub mod postgres;
+mod produced;
 pub mod redis;
 pub mod resident;
 pub mod restore;

@@ -13,10 +13,15 @@
 //! they replace; programs cannot be moved, so they are loaded last. Users and grants are in a separate file.
 //! The `mysql` database itself is not dumped, because it is incompatible with other server versions.
 
+mod catalogue;
+mod clients;
 pub mod compare;
 pub mod daemon;
+mod definers;
 pub mod driver;
 mod exact;
+mod filling;
+mod granting;
 pub mod hazards;
 pub mod load;
 mod programs;
@@ -25,11 +30,13 @@ mod schema;
 mod script;
 pub mod session;
 pub mod split;
+mod staging;
 mod table;
 mod tables;
 pub mod through;
 mod trial;
 mod users;
+mod within;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
@@ -257,7 +264,17 @@ impl Source {
         let mut schemas = self.schemas(client, sink)?;
         self.check_rights(client, version, &schemas, sink)?;
         self.warn_of_tables(client, &schemas, sink)?;
-        if self.spec.globals {
+        let has_users = self.spec.globals && self.may_read_users(client);
+        if self.spec.globals && !has_users {
+            let lacking = ["users and grants (`globals = false` ends this warning)".to_owned()];
+            caveats::record(
+                into,
+                sink,
+                "not saved, because the account may not read the database mysql",
+                &lacking,
+            );
+        }
+        if has_users {
             self.users(client, dump, sink).map_err(|error| {
                 let hint = "dumping users needs an account that may read them; `globals = false` leaves \
                     them out";
@@ -298,7 +315,7 @@ impl Source {
                 ..Database::default()
             });
         }
-        if self.spec.globals {
+        if has_users {
             manifest.restore.push(format!("{client} --force < users.sql"));
         }
         for schema in &schemas {

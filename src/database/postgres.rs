@@ -23,6 +23,7 @@ pub mod records;
 mod rights;
 pub mod roles;
 pub mod session;
+pub mod sharing;
 
 use std::io::Read as _;
 

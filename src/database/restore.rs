@@ -18,6 +18,8 @@ use crate::system::script::script;
 
 /// The longest name to which a temporary suffix can be added: servers allow 63 bytes.
 const STAGED_MAX_BYTES: usize = 44;
+/// A smaller dump is loaded before further connections would pay.
+const SHARED_MIN_BYTES: u64 = 32 << 20;
 
 /// The destination of a restored database. Missing values are taken from the attachment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -167,6 +169,7 @@ impl Restore<'_> {
         }
         Action {
             recorded,
+            connects_as_job: self.connects_as_job(),
             accepts_errors: self.target.accept,
             programs: self.target.bin_dir.clone(),
             // A partial load would block a retry, unless it may be replaced or used a temporary name.
@@ -176,6 +179,27 @@ impl Restore<'_> {
             dump: Some(DumpTask { name: name.clone(), task: task.clone() }),
             ..Action::new(task.id(name), title, Stage::Databases, commands)
         }
+    }
+
+    fn connects_as_job(&self) -> bool {
+        let Target { host, socket, port, user, credentials_file, container, is_ours, .. } = self.target;
+        let container = container.as_ref().map(|inside| inside.name.clone());
+        let address = [
+            ("host", host),
+            ("socket", socket),
+            ("port", port),
+            ("user", user),
+            ("credentials_file", credentials_file),
+            ("container", &container),
+        ];
+        self.engine.has_server()
+            && !is_ours
+            && address.iter().all(|(name, value)| self.attachment.details.get(*name) == value.as_ref())
+    }
+
+    /// Whether several connections share the rows of `file`.
+    pub fn is_shared(&self, file: &AttachedFile) -> bool {
+        self.target.jobs.map_or(file.bytes >= SHARED_MIN_BYTES, |jobs| jobs > 1)
     }
 
     /// The action that writes the dump to the file `path`.
@@ -242,6 +266,8 @@ impl Restore<'_> {
 pub struct ClusterRequest {
     /// Where the replay of the archived log stops; `None` to restore the backup itself.
     pub stop: Option<Stop>,
+    /// The id of an earlier snapshot whose base backup the replay starts from instead.
+    pub snapshot: Option<String>,
     /// True if the data directory and the host are those of the original.
     pub succeeds_original: bool,
     pub is_standby: bool,

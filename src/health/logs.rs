@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::{Clock as _, Timestamp};
+use crate::database::cluster::backlog::dropped_after;
 use crate::health::goals::{backup_command, remote_command};
 use crate::health::kind::Kind;
 use crate::health::picture::{Goal, JobHealth, LogHealth, Problem, ago, span};
@@ -69,11 +70,16 @@ impl Note {
     }
 
     /// What was noted, with the lag at `now`.
-    pub fn at(self, now: Timestamp) -> LogHealth {
+    pub fn at(mut self, now: Timestamp) -> LogHealth {
         let dir = self.directory.map(|directory| directory.join("pg_wal"));
         let Some((names, dir)) = dir.and_then(|dir| Some((waiting(&dir).ok()?, dir))) else {
             return self.health;
         };
+        if let Some(name) = self.bases.last().and_then(|base| dropped_after(&dir, base)) {
+            self.health.is_broken = true;
+            self.health.flaw =
+                Some(format!("has a gap up to {name}, because more than `waiting_wal_limit` was waiting"));
+        }
         let since =
             |name: &String| dir.join(format!("archive_status/{name}.ready")).metadata().ok()?.modified().ok();
         let oldest = names.iter().filter_map(since).min().map_or(now, Timestamp::from);
@@ -102,7 +108,8 @@ impl LogHealth {
             let (lag, limit) = (span(lag as i64), span(limit as i64));
             let text =
                 format!("the WAL of {name} is {lag} behind ({count} to be archived); the limit is {limit}");
-            (text, "lifeboat wal setup".to_owned())
+            let flaw = self.flaw.iter().filter(|_| self.is_broken);
+            (flaw.fold(text, |text, flaw| format!("{text}, and it {flaw}")), "lifeboat wal setup".to_owned())
         };
         Goal {
             kind: KIND.into(),

@@ -2,13 +2,11 @@
 
 use crate::app::context::Context;
 use crate::app::exit::Failure;
-use crate::app::secrets::{self, PassphraseSource};
+use crate::app::passwords::password;
 use crate::base::error_kind::ErrorKind;
-use crate::base::secret::SecretText;
 use crate::database::client::Source;
 use crate::database::spec::{DatabaseSpec, Server};
 use crate::job::dumps::Dump;
-use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::attachment::{Necessity, is_name};
 use crate::repo::snapshot::engine::Engine;
 use crate::settings::database::DatabaseSettings;
@@ -113,37 +111,4 @@ fn server(settings: &DatabaseSettings) -> Result<Server, Failure> {
         container: container.map(|(inside, container)| Found { inside, container }),
         options: settings.options.clone(),
     })
-}
-
-pub fn password(settings: &DatabaseSettings) -> Result<Option<SecretText>, Failure> {
-    let whose = format!("the password of the database {}", settings.name);
-    if let Some(name) = &settings.password_env {
-        return secrets::read_variable(name).map(Some).map_err(|failure| failure.context(whose));
-    }
-    let file = settings.password_file.clone().map(PassphraseSource::File);
-    let source = file.or_else(|| settings.password_command.clone().map(PassphraseSource::Command));
-    source
-        .map(|source| source.read_as("password", &whose).map_err(|failure| failure.context(whose)))
-        .transpose()
-}
-
-/// The password of the one among `own` that connects as `dump` says, if it can be read. A snapshot that names another address
-/// must not be told it.
-pub fn password_for<'a>(
-    dump: &Attachment,
-    mut own: impl Iterator<Item = &'a DatabaseSettings>,
-) -> Option<SecretText> {
-    let same = own.find(|one| {
-        let address = [
-            ("host", one.host.clone()),
-            ("socket", one.socket.as_ref().map(|path| path.to_string_lossy().into_owned())),
-            ("port", one.port.map(|port| port.to_string())),
-            ("user", one.user.clone()),
-            ("container", one.container.clone()),
-        ];
-        one.name == dump.name
-            && dump.engine().is_some_and(Engine::has_server)
-            && address.iter().all(|(name, value)| dump.details.get(*name) == value.as_ref())
-    });
-    password(same?).ok()?
 }

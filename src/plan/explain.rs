@@ -281,6 +281,10 @@ fn action_lines(action: &Action, snapshot: &str) -> Vec<String> {
         lines.push(format!("instead, if {without} has failed:"));
         lines.extend(commands.iter().map(|command| format!("$ {}", command.display_with(snapshot))));
     }
+    if let Some(way) = &action.other_way {
+        lines.push(format!("instead, if {}:", way.condition));
+        lines.extend(way.commands.iter().map(|command| format!("$ {}", command.display_with(snapshot))));
+    }
     lines.extend(action.release.iter().map(|command| format!("at the end: $ {}", command.display())));
     lines
 }

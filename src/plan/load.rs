@@ -6,34 +6,31 @@
 use std::cell::OnceCell;
 use std::io::{BufReader, Read};
 use std::path::Path;
-use std::time::Duration;
 
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::monitor::Event;
-use crate::base::secret::SecretText;
 use crate::browse::path::SnapPath;
 use crate::browse::pipe::with_contents;
 use crate::browse::reading::Reading;
 use crate::database::cluster::recover::{Recovered, Supply, recover};
-use crate::database::engines;
 use crate::database::error::LoadError;
 use crate::database::load::replaces_unasked;
+use crate::database::postgres::sharing;
 use crate::plan::error::StepError;
 use crate::plan::safeguards::Safeguards;
-use crate::repo::snapshot::Snapshot;
+use crate::plan::surroundings::{AsJob, Surroundings};
 use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
-use crate::repo::snapshot::engine::Engine;
+use crate::repo::snapshot::{Snapshot, listing};
 use crate::repo::wal::authors;
 use crate::repo::wal::stream::with_stream;
 use crate::restore::guard::Guards;
 use crate::sys::child::Ending;
-use crate::sys::command::{Cut, Finished, Input, Invocation, Reader};
+use crate::sys::command::{Cut, Finished, Input, Reader};
 use crate::sys::error::SysError;
-use crate::sys::meta::owners::account;
 use crate::system::action::contents::{Comparison, Contents, Format};
 use crate::system::action::recovery::Recovery;
-use crate::system::action::task::Cause;
-use crate::system::action::{Action, CommandLine, Operation, Stdin, Stdout};
+use crate::system::action::task::{Cause, REMARK};
+use crate::system::action::{Action, Check, CommandLine, Operation, Stdin, Stdout};
 use crate::text::escape::shell;
 
 /// The size of a pipe, so that one read empties it.
@@ -59,11 +56,6 @@ pub enum Loaded {
     Flawed(String),
     /// Now, for a base backup.
     Recovered(Box<Recovered>),
-}
-
-/// The account, environment and namespaces in which a database's programs run.
-pub trait Surroundings {
-    fn prepare(&self, command: &CommandLine) -> Result<Invocation, LoadError>;
 }
 
 /// Executes actions that were made from the dumps of one snapshot.
@@ -108,19 +100,64 @@ impl<'a> Loader<'a> {
     pub fn is_done(&self, action: &Action, surroundings: &dyn Surroundings) -> Result<bool, LoadError> {
         self.admit(action)?;
         let Some(check) = &action.check else { return Ok(false) };
-        Ok(check.is_met(&self.run(check.command(), surroundings, None)?))
+        self.is_met(check, &self.as_job(action, surroundings))
     }
 
     /// Runs the action's commands until one fails in a way that is not accepted, unless the action is done.
     pub fn execute(&self, action: &Action, surroundings: &dyn Surroundings) -> Result<Loaded, LoadError> {
-        if self.is_done(action, surroundings)? {
+        self.admit(action)?;
+        let surroundings = &self.as_job(action, surroundings);
+        let way = match &action.other_way {
+            // Without an answer, this step might go another way than the one before it.
+            Some(way)
+                if way.question.is_met(&self.succeed(way.question.command(), surroundings, None)?) =>
+            {
+                Some(way)
+            }
+            _ => None,
+        };
+        let check = way.map_or(&action.check, |way| &way.check);
+        if check.as_ref().map_or(Ok(false), |check| self.is_met(check, surroundings))? {
             return Ok(Loaded::Before);
         }
-        let commands = match &action.operation {
-            Operation::Run { commands } => commands,
-            Operation::Recover(recovery) => return self.recover(recovery, surroundings),
-            _ => return Err(LoadError::failed("a step that loads a database must be a command")),
-        };
+        match &action.operation {
+            Operation::Run { commands } => {
+                self.run_all(action, way.map_or(commands, |way| &way.commands), surroundings)
+            }
+            Operation::Recover(recovery) => match &recovery.snapshot {
+                Some(id) => {
+                    let repository = self.reading.repository.repository();
+                    let earlier = listing::find(repository.client(), repository.keyring(), id);
+                    let earlier = earlier.map_err(|error| LoadError::failed(chain(&error)))?;
+                    let loader = Loader::new(self.reading, &earlier, self.safeguards);
+                    loader.admit(action).and_then(|()| loader.recover(recovery, surroundings))
+                }
+                None => self.recover(recovery, surroundings),
+            },
+            _ => Err(LoadError::failed("a step that loads a database must be a command")),
+        }
+    }
+
+    fn is_met(&self, check: &Check, surroundings: &dyn Surroundings) -> Result<bool, LoadError> {
+        Ok(check.is_met(&self.run(check.command(), surroundings, None)?))
+    }
+
+    fn as_job<'s>(&'s self, action: &Action, inner: &'s dyn Surroundings) -> AsJob<'s> {
+        let name = action.dump.as_ref().filter(|_| action.connects_as_job).map(|dump| &dump.name);
+        let dump = self
+            .snapshot
+            .attachments
+            .iter()
+            .find(|dump| dump.kind == KIND_DATABASE && Some(&dump.name) == name);
+        AsJob { inner, dump, passwords: &*self.safeguards.passwords }
+    }
+
+    fn run_all(
+        &self,
+        action: &Action,
+        commands: &[CommandLine],
+        surroundings: &dyn Surroundings,
+    ) -> Result<Loaded, LoadError> {
         let (mut accepted, mut comparison) = (Vec::new(), None::<Comparison>);
         let mut settle = |result: Result<(), LoadError>| match result {
             Err(error) if action.accepts_errors && error.cause.is_some_and(Cause::is_acceptable) => {
@@ -129,9 +166,10 @@ impl<'a> Loader<'a> {
             }
             other => other,
         };
-        for command in commands {
+        let mut commands = commands.iter();
+        while let Some(command) = commands.next() {
             match (command.stdout, &mut comparison) {
-                (Stdout::Ignored, _) => settle(self.succeed(command, surroundings, None))?,
+                (Stdout::Ignored, _) => settle(self.succeed(command, surroundings, None).map(drop))?,
                 (Stdout::Dumped(format), slot) => {
                     let dumped = self.contents(command, format, surroundings)?;
                     *slot = Some(Comparison::new(dumped, &action.recorded));
@@ -146,6 +184,29 @@ impl<'a> Loader<'a> {
                     }
                 }
                 (Stdout::Loaded(_), _) => {}
+                (Stdout::Recorded(format), slot) => {
+                    let sequences = self.contents(command, format, surroundings)?.sequences;
+                    *slot = Some(Comparison::new(
+                        Contents { sequences, ..action.recorded.clone() },
+                        &action.recorded,
+                    ));
+                }
+                (Stdout::SharedRows, _) => {
+                    let shared = self.share(command, commands.next(), surroundings);
+                    if !matches!(shared, Ok(Some(_))) {
+                        commands.next();
+                    }
+                    settle(shared.map(drop))?;
+                }
+                (Stdout::SharedQueries, open) => {
+                    let loaded = self.share(command, commands.next(), surroundings)?;
+                    if let Some((open, loaded)) =
+                        open.as_mut().zip(loaded).filter(|(open, loaded)| open.is_met_by(loaded))
+                    {
+                        open.offer(&loaded);
+                        break;
+                    }
+                }
             }
         }
         if let Some(comparison) = comparison {
@@ -172,6 +233,27 @@ impl<'a> Loader<'a> {
         Ok(Loaded::Recovered(Box::new(recover(recovery, &supply)?)))
     }
 
+    /// What the copies of `worker` print; `None` if `command` has no work for them, or if one fails. The commands that
+    /// follow then do that work over one connection, and name each error.
+    fn share(
+        &self,
+        command: &CommandLine,
+        worker: Option<&CommandLine>,
+        surroundings: &dyn Surroundings,
+    ) -> Result<Option<Contents>, LoadError> {
+        let worker = surroundings
+            .prepare(worker.ok_or_else(|| LoadError::failed("no command takes the shared work"))?)?;
+        let (mut shared, interrupt) = (Ok(None), self.reading.interrupt);
+        let mut reader = |text: &mut dyn Read| shared = sharing::share(text, &worker, interrupt);
+        self.succeed(command, surroundings, Some(&mut reader))?;
+        Ok(shared.unwrap_or_else(|error| {
+            self.reading
+                .monitor
+                .event(Event::Warning(&format!("this step is repeated over one connection: {error}")));
+            None
+        }))
+    }
+
     /// The checksums of the data that `command` prints.
     fn contents(
         &self,
@@ -192,7 +274,7 @@ impl<'a> Loader<'a> {
         command: &CommandLine,
         surroundings: &dyn Surroundings,
         reader: Option<Reader<'_>>,
-    ) -> Result<(), LoadError> {
+    ) -> Result<Finished, LoadError> {
         self.reading.monitor.event(Event::Detail(&command.display()));
         let finished = self.run(command, surroundings, reader)?;
         if !command.is_accepted(&finished) {
@@ -202,10 +284,10 @@ impl<'a> Loader<'a> {
             };
             return Err(LoadError::failed(command.failure(&finished)).because(cause));
         }
-        if !finished.stderr_tail.trim().is_empty() {
-            self.reading.monitor.event(Event::Detail(&finished.stderr_tail));
+        for line in finished.stderr_tail.trim().lines() {
+            self.reading.monitor.event(line.strip_prefix(REMARK).map_or(Event::Detail(line), Event::Warning));
         }
-        Ok(())
+        Ok(finished)
     }
 
     fn run(
@@ -248,66 +330,5 @@ impl<'a> Loader<'a> {
             return Err(LoadError::new(ErrorKind::Interrupted, command.failure(&finished)));
         }
         Ok(finished)
-    }
-}
-
-/// The user's own environment, with the database's password and without Lifeboat's secrets.
-#[derive(Default)]
-pub struct Inherited {
-    /// The variable with the password, which never appears in an argument or a plan.
-    password: Option<(&'static str, SecretText)>,
-}
-
-impl Inherited {
-    pub fn new(engine: Option<Engine>, password: Option<SecretText>) -> Self {
-        Self { password: engine.and_then(|engine| engines::facts(engine).password_variable).zip(password) }
-    }
-}
-
-impl Surroundings for Inherited {
-    fn prepare(&self, command: &CommandLine) -> Result<Invocation, LoadError> {
-        let mut outside = command.outside();
-        if let Some((inside, outside)) = command.container.as_ref().zip(outside.as_mut()) {
-            outside.argv.splice(..0, inside.before_load());
-        }
-        let command = outside.as_ref().unwrap_or(command);
-        let mut words = command.argv.iter();
-        let program = words.next().ok_or_else(|| LoadError::usage("a command without a program"))?;
-        let mut invocation = Invocation::new(program, words).without_secrets();
-        for (name, value) in &command.env {
-            invocation = invocation.variable(name, value);
-        }
-        if let Some((name, password)) = &self.password {
-            invocation = invocation.variable(*name, password.expose());
-        }
-        invocation.time_limit = command.limit_seconds.map(Duration::from_secs);
-        if let Some(name) = &command.user {
-            let account = account(name).ok_or_else(|| {
-                LoadError::usage(format!("there is no account {name:?} on this machine"))
-                    .because(Cause::NotInstalled)
-            })?;
-            invocation.user = Some((account.uid, account.gid));
-            invocation.environment.directory = Some("/".into());
-            invocation = invocation.variable("HOME", account.home).variable("USER", name);
-        }
-        Ok(invocation)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::ffi::OsString;
-
-    use super::*;
-
-    #[test]
-    fn programs_that_load_a_database_do_not_learn_our_own_secrets() {
-        let inherited = Inherited::new(Some(Engine::Postgres), Some(SecretText::new("theirs".to_owned())));
-        let script = "echo \"$PGPASSWORD ${LIFEBOAT_PASSPHRASE-none}\"";
-        let invocation = inherited.prepare(&CommandLine::new(["sh", "-c", script])).unwrap();
-        for name in ["LIFEBOAT_PASSPHRASE", "AWS_SECRET_ACCESS_KEY"].map(OsString::from) {
-            assert!(invocation.environment.without.contains(&name), "{name:?} is passed on");
-        }
-        assert_eq!(invocation.run(Input::Nothing, None).unwrap().text(), "theirs none\n");
     }
 }

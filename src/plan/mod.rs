@@ -29,4 +29,5 @@ pub mod recovery;
 pub mod safeguards;
 pub mod sandbox;
 pub mod saved;
+pub mod surroundings;
 pub mod verify;

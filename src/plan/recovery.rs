@@ -11,7 +11,7 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::choose::SnapshotList;
 use crate::repo::wal::authors::Reader;
-use crate::repo::wal::base::{Base, spans};
+use crate::repo::wal::base::{Base, Span, known_fault, spans};
 use crate::repo::wal::error::WalError;
 use crate::repo::wal::latest;
 use crate::repo::wal::locate::{Search, Stop};
@@ -103,8 +103,21 @@ pub fn settle<'a>(
     for (key, what) in &log.damaged {
         reading.monitor.event(Event::Warning(&format!("{key} is passed over: {what}")));
     }
-    let search = Search { log: &log, reader: &reader, bases, interrupt: reading.interrupt };
-    let (base, stop) = search.find(&wanted.target, wanted.timeline)?;
+    let (mut base, mut stop) = find(reading, (&log, &reader), bases, wanted)?;
+    if known_fault(base.attachment).is_some() && wanted.target != Target::Random {
+        let sound: Vec<Base<'a>> =
+            bases.iter().copied().filter(|one| known_fault(one.attachment).is_none()).collect();
+        let same =
+            Wanted { target: Target::Position(stop.stretch.to), timeline: Some(stop.stretch.timeline) };
+        if let Ok((earlier, mut longer)) = find(reading, (&log, &reader), &sound, &same) {
+            let [faulty, id] = [base, earlier].map(|one| one.snapshot.id.short());
+            longer.remarks = stop.remarks;
+            longer.remarks.push(format!(
+                "the base backup in snapshot {faulty} has damaged or missing files, so this starts from {id}"
+            ));
+            (base, stop) = (earlier, longer);
+        }
+    }
     if stop.segments == 0 && log.files.is_empty() {
         return Err(WalError::Beyond(format!(
             "the repository has no WAL of {}, so only its base backup can be restored; `lifeboat wal setup` \
@@ -114,6 +127,31 @@ pub fn settle<'a>(
     }
     stop.remarks.iter().for_each(|remark| reading.monitor.event(Event::Warning(remark)));
     Ok((base, stop))
+}
+
+/// A time after the last transaction is reached if a later base backup shows that nothing has happened until then.
+fn find<'a>(
+    reading: &Reading<'_>,
+    (log, reader): (&Log, &Reader<'_>),
+    bases: &[Base<'a>],
+    wanted: &Wanted,
+) -> Result<(Base<'a>, Stop), WalError> {
+    let find = |witnesses: &[Span]| {
+        Search { log, reader, bases, witnesses, interrupt: reading.interrupt }
+            .find(&wanted.target, wanted.timeline)
+    };
+    match find(&spans(bases)) {
+        Err(WalError::Beyond(_)) => {
+            let repository = reading.repository.repository();
+            let all = SnapshotList::read(repository.client(), repository.keyring());
+            let mut witnesses = Span::all(all.iter().flat_map(|all| &all.snapshots));
+            witnesses.retain(|one| {
+                bases.iter().any(|base| (base.system, base.circle) == (one.system, one.circle))
+            });
+            find(&witnesses)
+        }
+        found => found,
+    }
 }
 
 /// The log of `bases`. Segments are stored side by side, so a fresh gap gets a moment to close.

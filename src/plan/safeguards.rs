@@ -3,7 +3,10 @@
 //! Safeguards are no part of a built plan. They describe the machine and the keys at the time of the run, so
 //! a plan that was built before a key was removed, or by an older program, is held to them too.
 
+use std::sync::Arc;
+
 use crate::plan::artefact::Files;
+use crate::plan::surroundings::Passwords;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
 use crate::restore::guard::Protected;
@@ -15,6 +18,7 @@ pub struct Safeguards {
     pub protected: Protected,
     /// True if the user vouches for snapshots whose key has been removed.
     pub trusts_removed_keys: bool,
+    pub passwords: Arc<dyn Passwords>,
 }
 
 impl Safeguards {

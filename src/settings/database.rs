@@ -27,6 +27,9 @@ keys! {
         /// postgres: how far back it shall be possible to recover to any second, such as "14d". It implies
         /// `method = "base"`; `lifeboat wal setup` makes the server archive its WAL.
         point_in_time: Option<Duration>,
+        /// With `point_in_time`: once so much WAL waits to be archived, such as "20GiB", the oldest is given up, so that the
+        /// server's disk does not fill. That leaves a gap. `lifeboat wal setup --apply` applies it (default: no limit).
+        waiting_wal_limit: Option<u64>,
         /// true: if the dump fails, no snapshot is made. false: the snapshot is made without this database,
         /// and the exit status is 3. The default is true, unless the job has `pause` or `exclude_covered`.
         required: Option<bool>,
@@ -117,6 +120,12 @@ impl DatabaseSettings {
         if self.point_in_time.is_some() && self.engine() != Some(Engine::PostgresBase) {
             let why = "only base backups of postgres can be recovered to a point in time";
             return Some(("point_in_time", why.to_owned()));
+        }
+        if self.waiting_wal_limit.is_some_and(|bytes| bytes < 1 << 20) {
+            return Some((
+                "waiting_wal_limit",
+                "write a size of several WAL segments, such as \"20GiB\"".to_owned(),
+            ));
         }
         match (self.engine(), self.method.as_deref()) {
             (_, None)

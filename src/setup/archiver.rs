@@ -89,7 +89,12 @@ pub fn install(
     write(ADDRESSES, configuration(&choice, &layout).as_bytes())?;
     let program = environment::own_program()?;
     let program = if container.is_some() { carry(home, &program)? } else { call(&program)? };
-    write("push", script(&program, !credentials.is_empty(), context).as_bytes())?;
+    let limit =
+        job.database.iter().find(|one| one.name == source.spec.name).and_then(|one| one.waiting_wal_limit);
+    let push = limit
+        .iter()
+        .fold(format!("{program} wal push"), |push, bytes| format!("{push} --waiting-limit {bytes}"));
+    write("push", script("wal setup --apply", &push, !credentials.is_empty(), context).as_bytes())?;
     let Owner { uid, gid } = home.owner;
     let is_other = uid != process::own_ids().0 && !dirs.is_empty();
     let share = sharing_command(gid, &dirs);
@@ -131,7 +136,7 @@ fn usable_key(
 }
 
 /// The lines of the script that run `program`, up to its arguments.
-fn call(program: &Path) -> Result<String, Failure> {
+pub(super) fn call(program: &Path) -> Result<String, Failure> {
     let not_text = || Failure::usage(format!("{} is not UTF-8", escape::path(program)));
     Ok(format!("exec {}", quote::script(program.to_str().ok_or_else(not_text)?)))
 }
@@ -186,7 +191,10 @@ fn key(repository: &Repository, host: &str, context: &Context) -> Result<Content
 
 /// The access keys of the buckets, in the format of AWS. Keys that expire are left out: the server finds
 /// those as this program does.
-fn credentials(repository: &Repository, choice: &RepositoryChoice) -> Result<Zeroizing<String>, Failure> {
+pub(super) fn credentials(
+    repository: &Repository,
+    choice: &RepositoryChoice,
+) -> Result<Zeroizing<String>, Failure> {
     let mut text = Zeroizing::new(String::new());
     for url in choice.urls() {
         if let Some(AccessKey { profile, lines: Some(key), .. }) =
@@ -200,7 +208,7 @@ fn credentials(repository: &Repository, choice: &RepositoryChoice) -> Result<Zer
     Ok(text)
 }
 
-fn configuration(choice: &RepositoryChoice, layout: &Layout) -> String {
+pub(super) fn configuration(choice: &RepositoryChoice, layout: &Layout) -> String {
     // A string of JSON is one of TOML too.
     let quoted = |text: &str| serde_json::Value::from(text).to_string();
     let url = |url: &str| address_line(&address(url, layout).unwrap_or_default());
@@ -216,9 +224,9 @@ fn configuration(choice: &RepositoryChoice, layout: &Layout) -> String {
     text
 }
 
-fn script(program: &str, has_credentials: bool, context: &Context) -> String {
-    let mut text =
-        "# Written by `lifeboat wal setup --apply`. The server runs this in its data directory.\n".to_owned();
+/// The script that the command `writer` installs; it ends with the options for `command`.
+pub(super) fn script(writer: &str, command: &str, has_credentials: bool, context: &Context) -> String {
+    let mut text = format!("# Written by `lifeboat {writer}`. The server runs this in its data directory.\n");
     for name in PASSED_ON {
         let value = context.environment.get(name).and_then(|value| value.to_str());
         text.extend(value.map(|value| format!("export {name}={}\n", quote::script(value))));
@@ -228,7 +236,7 @@ fn script(program: &str, has_credentials: bool, context: &Context) -> String {
     text.extend(has_credentials.then(|| format!("export AWS_SHARED_CREDENTIALS_FILE={own}/credentials\n")));
     // Base backups leave out what is named like temporary files, and would stumble over receipts that go.
     text + &format!(
-        "{program} wal push --config {own}/{ADDRESSES} --repo archive --key {own}/{KEY} \\\n  \
+        "{command} --config {own}/{ADDRESSES} --repo archive --key {own}/{KEY} \\\n  \
          --state-dir {own}/pgsql_tmp --cache-dir {own}/pgsql_tmp \"$@\"\n"
     )
 }

@@ -20,6 +20,7 @@ pub mod propose;
 pub mod replacement;
 pub mod restic;
 pub mod rules;
+pub mod standby;
 pub mod steps;
 pub mod take_over;
 pub mod work;

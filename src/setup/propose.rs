@@ -20,10 +20,14 @@ use crate::setup::rules::quoted;
 use crate::setup::{Request, rules};
 use crate::system::container::record::Record;
 use crate::system::model::storage::mounts::{Keeping, Mount};
+use crate::text::format;
 use crate::text::table::Table;
 
 /// The job that saves the sources.
 pub const FILES: &str = "files";
+/// From this size on, loading a dump takes minutes.
+const LARGE_CLUSTER_BYTES: u64 = 10 << 30;
+const USUAL_WINDOW: &str = "14d";
 
 /// Tables that follow those of a configuration.
 #[derive(Default)]
@@ -79,8 +83,7 @@ impl Basis<'_> {
                 continue;
             }
             let Some(running) = self.to_dump(holder, running)? else { continue };
-            let window = self.request.point_in_time.as_deref();
-            let window = window.filter(|_| has_log(&running) && running.server.container.is_none());
+            let window = self.window_for(holder, &running)?;
             proposal.text.push_str(&database(FILES, &running, window, &mut names));
             proposal.archives |= window.is_some();
             proposal.jobs.insert(FILES.into());
@@ -184,6 +187,31 @@ impl Basis<'_> {
         Ok(text)
     }
 
+    /// The `point_in_time` of `running`, if it is to have one. That takes a restart, so `--yes` does not choose it.
+    fn window_for(&self, holder: &Holder, running: &Running) -> Result<Option<&str>, Failure> {
+        if !has_log(running) || running.server.container.is_some() {
+            return Ok(None);
+        }
+        let bytes = running.directory.as_deref().map_or(0, cluster_bytes);
+        if self.request.point_in_time.is_some() || bytes < LARGE_CLUSTER_BYTES {
+            return Ok(self.request.point_in_time.as_deref());
+        }
+        let why =
+            format!("{} holds {}, which is slow to dump and to load", holder.title(), format::size(bytes));
+        let how = "its files and its WAL instead, for recovery to any point in time";
+        if self.request.yes {
+            self.context.output.note(&format!(
+                "{why}; `--point-in-time {USUAL_WINDOW}` saves {how}: see `lifeboat man point-in-time`"
+            ));
+            return Ok(None);
+        }
+        let typed = self
+            .context
+            .output
+            .answer(&format!("{why}. Save {how}? That restarts it once. [y/N] "), "--yes answers this")?;
+        Ok(["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()).then_some(USUAL_WINDOW))
+    }
+
     /// `running` with a user whom it lets in, if it is to be dumped.
     fn to_dump(&self, holder: &Holder, running: &Running) -> Result<Option<Running>, Failure> {
         let (what, output) = (format!("the database server {}", holder.title()), &self.context.output);
@@ -208,6 +236,13 @@ impl Basis<'_> {
 /// Whether `running` can be recovered to a point in time.
 fn has_log(running: &Running) -> bool {
     Family::of_engine(running.engine) == Some(Family::Postgres)
+}
+
+/// The size of the tables and indexes of the cluster in `data`.
+fn cluster_bytes(data: &Path) -> u64 {
+    let below = |dir: PathBuf| dir.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+    let spaces = below(data.join("pg_tblspc")).flat_map(below).chain([data.join("base")]);
+    spaces.flat_map(below).flat_map(below).filter_map(|file| Some(file.metadata().ok()?.len())).sum()
 }
 
 fn reached(running: &Running) -> Option<Running> {

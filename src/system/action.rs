@@ -96,6 +96,22 @@ pub struct Action {
     pub after: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fallback: Option<Fallback>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_way: Option<Box<OtherWay>>,
+    /// True if the commands connect to the dump's own server as its job did, and so may get that job's password.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub connects_as_job: bool,
+}
+
+/// What a step of a load does in place of its own check and commands, if the server's answer calls for that.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct OtherWay {
+    /// The condition, in words that follow "if".
+    pub condition: String,
+    pub question: Check,
+    pub check: Option<Check>,
+    pub commands: Vec<CommandLine>,
 }
 
 /// Alternative commands that an action runs if an earlier action has failed.
@@ -135,6 +151,8 @@ impl Action {
             needs: Vec::new(),
             after: Vec::new(),
             fallback: None,
+            other_way: None,
+            connects_as_job: false,
         }
     }
 
@@ -144,10 +162,14 @@ impl Action {
             Operation::Run { commands } => &mut commands[..],
             _ => &mut [],
         };
-        let check =
-            self.check.iter_mut().map(|(Check::Succeeds(command) | Check::Prints { command, .. })| command);
+        let check = self.check.iter_mut().map(Check::command_mut);
+        let other = self.other_way.iter_mut().flat_map(|way| {
+            way.commands
+                .iter_mut()
+                .chain(way.check.iter_mut().chain([&mut way.question]).map(Check::command_mut))
+        });
         let fallback = self.fallback.iter_mut().flat_map(|fallback| &mut fallback.commands);
-        main.iter_mut().chain(check).chain(fallback).chain(&mut self.release)
+        main.iter_mut().chain(check).chain(fallback).chain(other).chain(&mut self.release)
     }
 
     /// What this action does with its dump, if it has one.
@@ -294,6 +316,12 @@ pub enum Stdout {
     Dumped(Format),
     /// The data of the loaded database. A further such command runs only while differences remain.
     Loaded(Format),
+    /// Like `Dumped`, but only the sequences: the backup's checksums stand for the rest.
+    Recorded(Format),
+    /// Rows, which several copies of the next command share. The command after that runs only if they have loaded all.
+    SharedRows,
+    /// Queries, which several copies of the next command share. If their answers match the dump, the action is done.
+    SharedQueries,
 }
 
 impl Stdout {
@@ -322,6 +350,11 @@ impl Check {
         match self {
             Check::Succeeds(command) | Check::Prints { command, .. } => command,
         }
+    }
+
+    fn command_mut(&mut self) -> &mut CommandLine {
+        let (Check::Succeeds(command) | Check::Prints { command, .. }) = self;
+        command
     }
 
     /// True if the result of the command shows that the work is done.
@@ -425,7 +458,12 @@ impl CommandLine {
         words.extend(self.argv.iter().map(|word| quote(word)));
         let line = match self.stdout {
             Stdout::Ignored => words.join(" "),
-            Stdout::Dumped(_) => format!("{} > (checksums of the dump)", words.join(" ")),
+            Stdout::SharedRows | Stdout::SharedQueries => {
+                format!("{} > (several copies of the next command)", words.join(" "))
+            }
+            Stdout::Dumped(_) | Stdout::Recorded(_) => {
+                format!("{} > (checksums of the dump)", words.join(" "))
+            }
             Stdout::Loaded(_) => format!("{} > (checksums of what was loaded)", words.join(" ")),
         };
         let line = self.through.iter().fold(line, |line, through| format!("({}) | {line}", through.title()));

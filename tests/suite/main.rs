@@ -151,6 +151,7 @@ mod kit_keys;
 mod large;
 mod life;
 mod lines;
+mod loads;
 mod mass_change;
 mod memory;
 mod monitors;

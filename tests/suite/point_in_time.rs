@@ -6,6 +6,7 @@
 mod cluster;
 mod faults;
 mod places;
+mod stock;
 
 use std::fs;
 use std::path::Path;

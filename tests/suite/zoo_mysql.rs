@@ -244,6 +244,7 @@ fn the_zoo_of_mariadb_comes_back() {
         zoo.restore(&["--dry-run"], 0).contains("only their current rows are dumped: exact.by_transaction")
     );
     zoo.an_account_of_one_database_dumps_it();
+    zoo.an_account_without_temporary_databases_loads_it();
     zoo.a_replacement_that_cannot_be_whole_changes_nothing();
     zoo.copies_and_single_tables_leave_the_rest_alone();
     zoo.one_altered_value_is_found();
@@ -277,6 +278,7 @@ fn mysql_comes_back(variable: &str) {
     zoo.ask("ALTER DATABASE later READ ONLY = 0");
     zoo.comes_back_the_same();
     zoo.an_account_of_one_database_dumps_it();
+    zoo.an_account_without_temporary_databases_loads_it();
     zoo.a_replacement_that_cannot_be_whole_changes_nothing();
     zoo.ask("SET GLOBAL enforce_gtid_consistency = ON");
     if zoo.ask("SELECT @@gtid_mode") == "OFF" {

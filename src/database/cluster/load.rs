@@ -43,6 +43,7 @@ impl Restore<'_> {
         let recovery = Recovery {
             dump: self.attachment.name.clone(),
             entries: self.files(role).map(|file| format!("{}/{}", self.attachment.path, file.path)).collect(),
+            snapshot: request.snapshot.clone(),
             directory: dir.to_owned(),
             map: request.map.clone(),
             settings: request

@@ -7,6 +7,7 @@
 //! passed, whatever any release prunes.
 
 pub mod archiver;
+pub mod backlog;
 pub mod configuration;
 pub mod driver;
 pub mod home;

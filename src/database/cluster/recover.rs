@@ -5,6 +5,7 @@
 //! `postgresql.auto.conf` asks for a library that does not exist.
 
 mod fetch;
+mod former;
 mod journal;
 mod place;
 mod replay;
@@ -20,12 +21,14 @@ use serde::Serialize;
 
 use crate::browse::reading::Reading;
 use crate::database::cluster::recover::fetch::Fetched;
+use crate::database::cluster::recover::former::Former;
 use crate::database::cluster::recover::replay::Replayed;
 use crate::database::cluster::recover::server::Server;
 use crate::database::cluster::recover::settings::Settled;
 use crate::database::cluster::recover::site::Site;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
+use crate::repo::wal::base::known_fault;
 use crate::restore::guard::Guards;
 use crate::sys::command::Invocation;
 use crate::system::action::CommandLine;
@@ -54,7 +57,7 @@ pub struct Recovered {
     pub kept: Vec<String>,
     /// What is different from the original.
     pub remarks: Vec<String>,
-    /// Why its server does not start with its own settings.
+    /// Why its server does not start with its own settings, or why its data are in doubt.
     pub flaw: Option<String>,
 }
 
@@ -78,13 +81,24 @@ pub fn recover(recovery: &Recovery, supply: &Supply<'_>) -> Result<Recovered, Lo
         server.find_programs()?;
     }
     let mut site = Site::claim(recovery, layout, server.owner, supply)?;
+    let former = Former::read(&site);
     let fetched: Fetched = fetch::files(&mut site, &mut server, supply)?;
     let replayed: Replayed = replay::replay(&mut site, &mut server, &fetched, supply)?;
     let mut settled: Settled = settings::settle(&site, &fetched, &replayed, server.major, supply)?;
+    former::keep_logs(&site);
     let mut kept: Vec<PathBuf> = swap::put_in_place(&mut site)?;
     kept.extend(settled.finish(&site)?);
     let shown = |paths: Vec<PathBuf>| paths.iter().map(|path| path.display().to_string()).collect();
-    let recovered =
-        Recovered { places: shown(site.directories()), kept: shown(kept), ..Recovered::default() };
-    Ok(start::complete(recovered, &site, &mut server, settled, (supply.dump, replayed.has_run)))
+    let recovered = Recovered {
+        places: shown(site.directories()),
+        kept: shown(kept),
+        remarks: former.losses(&site),
+        ..Recovered::default()
+    };
+    let mut recovered =
+        start::complete(recovered, &site, &mut server, settled, (supply.dump, replayed.has_run));
+    let fault = known_fault(supply.dump)
+        .map(|fault| format!("the cluster may have the faults of its base backup: {fault}"));
+    recovered.flaw = recovered.flaw.or(fault);
+    Ok(recovered)
 }

@@ -1,6 +1,6 @@
 //! The places of a cluster, and what its server needs to start again. The manifest of a base backup holds it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -30,6 +30,8 @@ pub struct Layout {
     /// The settings that the server's command line gave, and so no file has.
     pub options: BTreeMap<String, String>,
     pub has_subscriptions: bool,
+    /// The replication slots, which no recovery brings back.
+    pub slots: BTreeSet<String>,
     /// The server's account, its name on this machine, and the mode of the data directory.
     pub owner: Option<Owner>,
     pub account: Option<String>,

@@ -8,61 +8,57 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead};
+use std::thread;
 
+use crossbeam_channel::{Sender, unbounded};
+
+use crate::database::mysql::clients::Clients;
 use crate::database::mysql::literal;
 use crate::database::mysql::script::{EXACT, HISTORY, Insert, Piece, Script, value};
-use crate::database::mysql::session::{Session, selection};
-use crate::database::mysql::table::{Column, Kind, Table, quoted};
+use crate::database::mysql::session::selection;
+use crate::database::mysql::staging::{LOADED, is_temporary};
+use crate::database::mysql::table::{Column, Kind, Table};
 use crate::database::mysql::tables::sequence_value;
-use crate::sys::dialogue::Dialogue;
 use crate::system::action::contents::{Comparison, Contents, Sum};
 use crate::system::action::task::{Cause, DIFFERS};
-use crate::system::action::through::Scope;
+use crate::system::action::through::{Scope, Staging};
 
-/// The marker table. It exists once all of a dump has been read, and its comment has the errors of the load.
-pub const LOADED: &str = "lifeboat_loaded";
 /// The marker's comment if the load had no errors, but its result differs from the dump.
 const REJECTED: &str = "rejected";
 
 /// The requests for one client. With their end marks, they fit into a pipe.
 const BATCH_BYTES: usize = 32 << 10;
 
-/// Starts a client.
-pub type Connect<'a> = &'a dyn Fn() -> io::Result<Dialogue>;
+/// A table with so many statements in the dump is read over a connection of its own, while the dump is read on.
+const LARGE_STATEMENTS: usize = 4;
 
 /// The differences, if there are any, with the gravest cause.
 pub type Verdict = Result<(), (Cause, String)>;
 
-/// Compares `dump` with the temporary database `staged`, or with the final one if the tables have been moved
-/// there. A server that `is_rehearsal` need not have the engines that reach out to other servers.
-pub fn compare(
-    dump: impl BufRead,
-    connect: Connect<'_>,
-    (scope, staged): (&Scope, &str),
-    is_rehearsal: bool,
-) -> io::Result<Verdict> {
-    let mut there = tables(connect, staged)?;
-    let errors = there.remove(LOADED).map(|marker| marker.comment);
-    let database = if errors.is_some() { staged } else { scope.to.as_str() };
+/// Compares `dump` with the loaded tables, or with the final ones if they have been moved into place.
+pub fn compare(dump: impl BufRead, clients: Clients<'_>, staging: &Staging) -> io::Result<Verdict> {
+    let (scope, mut there) = (&staging.scope, tables(clients, staging.database())?);
+    let errors = there.remove(&staging.name_of(LOADED)).map(|marker| marker.comment);
+    let in_place = Staging { staged: scope.to.clone(), is_within: false, ..staging.clone() };
+    let staging = if errors.is_some() { staging } else { &in_place };
     if errors.is_none() {
-        there = tables(connect, database)?;
+        there = tables(clients, &scope.to)?;
     }
     let mut reading = Reading {
-        folds_case: ask(connect, "SELECT @@lower_case_table_names")?.concat().concat() != "0",
-        connect,
+        folds_case: clients.ask("SELECT @@lower_case_table_names")?.concat().concat() != "0",
+        clients,
+        staging,
         zone: "",
         requests: Vec::new(),
-        database: quoted(database),
         there,
         is_exact: false,
-        is_rehearsal,
         dumped: Contents::default(),
         loaded: Contents::default(),
         remarks: Vec::new(),
     };
-    reading.read(Script::new(dump), scope)?;
+    reading.read_both(Script::new(dump))?;
     let Reading { there, dumped, loaded, mut remarks, .. } = reading;
-    let others = there.keys().filter(|_| scope.is_whole());
+    let others = there.keys().filter(|name| scope.is_whole() && !staging.is_within && !is_temporary(name));
     remarks.extend(others.map(|name| format!("table {name}: it is not in the dump")));
     let mut comparison = Comparison::new(dumped, &Contents::default());
     comparison.offer(&loaded);
@@ -74,10 +70,13 @@ pub fn compare(
         Ok(()) => return Ok(Ok(())),
     };
     if errors.as_deref() == Some("") {
-        ask(connect, &format!("ALTER TABLE {}.{LOADED} COMMENT '{REJECTED}'", quoted(staged)))?;
+        clients.ask(&format!("ALTER TABLE {} COMMENT '{REJECTED}'", staging.path_of(LOADED)))?;
     }
     let flaws = flaws.map(|errors| format!("the load reported:\n{errors}"));
-    let kept = errors.is_some().then(|| format!("the tables were loaded into the database {staged}"));
+    let how = if staging.is_within { ", with _lifeboat_ in their names" } else { "" };
+    let kept = errors
+        .is_some()
+        .then(|| format!("the tables were loaded into the database {}{how}", staging.database()));
     let lines: Vec<String> = first.into_iter().chain(remarks).chain(flaws).chain(kept).collect();
     Ok(Err((cause, lines.join("\n"))))
 }
@@ -88,17 +87,13 @@ struct Found {
     comment: String,
 }
 
-fn ask(connect: Connect<'_>, statements: &str) -> io::Result<Vec<Vec<String>>> {
-    Session::batch(connect()?, [statements])?.answer()
-}
-
-fn tables(connect: Connect<'_>, database: &str) -> io::Result<BTreeMap<String, Found>> {
+fn tables(clients: Clients<'_>, database: &str) -> io::Result<BTreeMap<String, Found>> {
     let query = format!(
         "SELECT table_name, engine, table_comment FROM information_schema.tables \
          WHERE table_schema = {} AND table_type <> 'VIEW'",
         literal(database)
     );
-    let rows = ask(connect, &query)?.into_iter().filter_map(|row| <[String; 3]>::try_from(row).ok());
+    let rows = clients.ask(&query)?.into_iter().filter_map(|row| <[String; 3]>::try_from(row).ok());
     Ok(rows.map(|[name, engine, comment]| (name, Found { engine, comment })).collect())
 }
 
@@ -108,6 +103,7 @@ struct Dumped {
     /// The columns that are compared.
     columns: Vec<Column>,
     has_history: bool,
+    statements: usize,
     sum: Summing,
 }
 
@@ -136,18 +132,16 @@ struct Request {
 
 /// The checksums of both sides, as far as the dump has been read.
 struct Reading<'a> {
-    connect: Connect<'a>,
+    clients: Clients<'a>,
+    staging: &'a Staging,
     /// The statement that sets the dump's time zone, if it has one.
     zone: &'static str,
     /// Those that have not been sent yet.
     requests: Vec<Request>,
-    /// Quoted.
-    database: String,
     /// The tables that have not been compared yet.
     there: BTreeMap<String, Found>,
     folds_case: bool,
     is_exact: bool,
-    is_rehearsal: bool,
     dumped: Contents,
     loaded: Contents,
     /// Differences other than in contents.
@@ -155,17 +149,63 @@ struct Reading<'a> {
 }
 
 impl Reading<'_> {
-    fn read(&mut self, mut script: Script<impl BufRead>, scope: &Scope) -> io::Result<()> {
+    fn read_both(&mut self, script: Script<impl BufRead>) -> io::Result<()> {
+        let (clients, staging) = (self.clients, self.staging);
+        let count = clients.count(staging.jobs)?;
+        thread::scope(|threads| {
+            let (large, waiting) = unbounded::<Request>();
+            let answer =
+                move |request: Request| answers(clients, std::slice::from_ref(&request)).map_err(|_| request);
+            let readers: Vec<_> = (1..count)
+                .map(|_| waiting.clone())
+                .map(|waiting| threads.spawn(move || waiting.into_iter().map(answer).collect::<Vec<_>>()))
+                .collect();
+            self.read(script, &staging.scope, (count > 1).then_some(large))?;
+            let mut all: Vec<_> = waiting.into_iter().map(answer).collect();
+            all.extend(
+                readers
+                    .into_iter()
+                    .flat_map(|one| one.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))),
+            );
+            for answer in all {
+                // The server may have refused one more connection.
+                self.loaded.absorb(answer.or_else(|request| answers(clients, &[request]))?);
+            }
+            Ok(())
+        })
+    }
+
+    fn read(
+        &mut self,
+        mut script: Script<impl BufRead>,
+        scope: &Scope,
+        large: Option<Sender<Request>>,
+    ) -> io::Result<()> {
         let mut open: Option<Dumped> = None;
         while let Some(piece) = script.advance()? {
             match (piece, &mut open) {
                 (Piece::Table(table), open) => {
                     open.take().map_or(Ok(()), |dumped| self.table(&dumped))?;
-                    let dumped =
-                        Dumped { table, columns: Vec::new(), has_history: false, sum: Summing::default() };
+                    let dumped = Dumped {
+                        table,
+                        columns: Vec::new(),
+                        has_history: false,
+                        statements: 0,
+                        sum: Summing::default(),
+                    };
                     *open = scope.has(&dumped.table.name).then_some(dumped);
                 }
-                (Piece::Insert, Some(dumped)) => dumped.add(&script.text)?,
+                (Piece::Insert, Some(dumped)) => {
+                    dumped.add(&script.text)?;
+                    dumped.statements += 1;
+                    if let Some(large) = large
+                        .as_ref()
+                        .filter(|_| dumped.statements == LARGE_STATEMENTS && !dumped.table.is_indirect())
+                    {
+                        // The receiver outlives this function.
+                        let _ = self.request_for(dumped).map(|request| large.send(request));
+                    }
+                }
                 (Piece::Insert, None) => {}
                 (Piece::Line, Some(dumped)) if script.text.starts_with(HISTORY.as_bytes()) => {
                     dumped.has_history = true;
@@ -196,31 +236,20 @@ impl Reading<'_> {
     /// Sends the waiting requests, and reads their answers.
     fn settle(&mut self) -> io::Result<()> {
         let requests = std::mem::take(&mut self.requests);
-        let mut session = Session::batch((self.connect)()?, requests.iter().map(|one| one.text.as_str()))?;
-        for Request { name, columns, .. } in requests {
-            let Some(columns) = columns else {
-                self.loaded.sequences.insert(name, session.answer()?.concat().concat());
-                continue;
-            };
-            let mut sum = Summing::default();
-            while let Some(row) = session.next_row(columns.len())? {
-                columns.iter().zip(&row).for_each(|(column, it)| sum.value(column.kind, it.as_deref()));
-                sum.end_row();
-            }
-            self.loaded.tables.insert(name, sum.total);
-        }
+        self.loaded.absorb(answers(self.clients, &requests)?);
         Ok(())
     }
 
     /// Takes `name` from the tables that are there.
     fn find(&mut self, name: &str) -> Option<Found> {
+        let name = &self.staging.name_of(name);
         let folded = self.folds_case.then(|| name.to_lowercase());
         self.there.remove(name).or_else(|| self.there.remove(&folded?))
     }
 
     fn sequence(&mut self, name: String, next: i128) -> io::Result<()> {
         if self.find(&name).is_some() {
-            let text = format!("SELECT next_not_cached_value FROM {}.{}", self.database, quoted(&name));
+            let text = format!("SELECT next_not_cached_value FROM {}", self.staging.path_of(&name));
             self.request(Request { name: name.clone(), text, columns: None })?;
         }
         self.dumped.sequences.insert(name, next.to_string());
@@ -228,25 +257,48 @@ impl Reading<'_> {
     }
 
     fn table(&mut self, dumped: &Dumped) -> io::Result<()> {
+        self.dumped.tables.insert(dumped.table.name.clone(), dumped.sum.total);
+        self.request_for(dumped).map_or(Ok(()), |request| self.request(request))
+    }
+
+    /// `None` if the server lacks the table, keeps its rows elsewhere, or has been asked for it before.
+    fn request_for(&mut self, dumped: &Dumped) -> Option<Request> {
         let Table { name, engine, .. } = &dumped.table;
-        self.dumped.tables.insert(name.clone(), dumped.sum.total);
-        let Some(found) = self.find(name) else { return Ok(()) };
+        let found = self.find(name)?;
         let is_indirect = dumped.table.is_indirect();
         let is_same = engine.is_empty() || engine.eq_ignore_ascii_case(&found.engine);
-        if !(is_same || is_indirect && self.is_rehearsal) {
+        if !(is_same || is_indirect && self.staging.is_rehearsal) {
             let found = found.engine;
             self.remarks
                 .push(format!("table {name}: the server does not provide {engine}, and uses {found}"));
         }
         if is_indirect {
             self.loaded.tables.insert(name.clone(), dumped.sum.total);
-            return Ok(());
+            return None;
         }
         let all = if dumped.has_history { " FOR SYSTEM_TIME ALL" } else { "" };
-        let from = format!("{}.{}{all}", self.database, quoted(name));
+        let from = self.staging.path_of(name) + all;
         let text = format!("{}{}", self.zone, selection(&dumped.columns, &from, self.is_exact));
-        self.request(Request { name: name.clone(), text, columns: Some(dumped.columns.clone()) })
+        Some(Request { name: name.clone(), text, columns: Some(dumped.columns.clone()) })
     }
+}
+
+fn answers(clients: Clients<'_>, requests: &[Request]) -> io::Result<Contents> {
+    let (mut session, mut loaded) =
+        (clients.batch(requests.iter().map(|one| one.text.as_str()))?, Contents::default());
+    for Request { name, columns, .. } in requests {
+        let Some(columns) = columns else {
+            loaded.sequences.insert(name.clone(), session.answer()?.concat().concat());
+            continue;
+        };
+        let mut sum = Summing::default();
+        while let Some(row) = session.next_row(columns.len())? {
+            columns.iter().zip(&row).for_each(|(column, it)| sum.value(column.kind, it.as_deref()));
+            sum.end_row();
+        }
+        loaded.tables.insert(name.clone(), sum.total);
+    }
+    Ok(loaded)
 }
 
 /// A checksum that is given its rows value by value.

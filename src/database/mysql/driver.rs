@@ -27,7 +27,7 @@ impl Driver for Mysql {
         let (clients, processes) =
             if self.0 == Engine::Mysql { (&["mysql"], &["mysqld"]) } else { (&["mariadb"], &["mariadbd"]) };
         Facts {
-            abilities: &[Ability::Only, Ability::Rename, Ability::Tables, Ability::Accept],
+            abilities: &[Ability::Only, Ability::Rename, Ability::Tables, Ability::Accept, Ability::Jobs],
             clients,
             password_variable: Some("MYSQL_PWD"),
             common: &[],

@@ -7,6 +7,7 @@ use crate::database::caveats;
 use crate::database::client::Source;
 use crate::database::mysql::schema::Schema;
 use crate::database::mysql::split::Contents;
+use crate::database::mysql::staging::is_temporary;
 use crate::database::mysql::table::{is_indirect, quoted};
 use crate::database::mysql::{client_of, fields, literal};
 use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
@@ -98,7 +99,8 @@ impl Source {
         };
         for schema in schemas.iter_mut() {
             let own = listed.iter().filter(|row| row.len() == 3 && row[0] == schema.name && !is_ignored(row));
-            schema.tables = own.map(|row| row[1].clone()).collect();
+            (schema.temporary, schema.tables) =
+                own.map(|row| row[1].clone()).partition(|name| is_temporary(name));
         }
         let is_read = |row: &&Vec<String>| row.len() == 3 && !is_indirect(&row[2]) && !is_ignored(row);
         let probe = |row: &Vec<String>| {

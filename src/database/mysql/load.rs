@@ -9,30 +9,28 @@
 //! A marker table in the temporary database shows the progress of a load, so that the next attempt can
 //! continue. A load goes on after an error, which is kept with the marker: the comparison reports it, and
 //! `--accept` puts such a load in place.
+//!
+//! An account that may create no other database takes the same steps within its own (`mysql::within`).
 
+mod place;
 mod users;
 
-use crate::database::mysql::compare::LOADED;
+use crate::database::mysql::catalogue::{identifier, is};
 use crate::database::mysql::hazards::omitted_tables;
-use crate::database::mysql::{literal, quoted, session};
+use crate::database::mysql::staging::{LOADED, PLACED, TEMPORARY};
+use crate::database::mysql::{literal, quoted};
 use crate::database::restore::{Restore, RestoreError, Stages};
 use crate::repo::snapshot::attachment::AttachedFile;
 use crate::repo::snapshot::engine::Engine;
 use crate::system::action::task::{Cause, STATUSES, Task};
 use crate::system::action::through::Scope;
-use crate::system::action::through::{Through, Trial};
-use crate::system::action::{Action, Check, CommandLine, Stdin};
+use crate::system::action::through::{Staging, Through, Trial};
+use crate::system::action::{Action, Check, CommandLine, OtherWay, Stdin};
 use crate::system::script::script;
-
-/// The marker table's name after the tables have been moved into place.
-const PLACED: &str = "lifeboat_placed";
 
 /// Runs the statements that a query returns. They are sent as one batch, so the server executes them all even
 /// if the client dies.
 const GENERATED: &str = script!("load/generated.sh");
-
-/// Runs the statements that a query returns, and fails at a timeout or a missing privilege.
-const WAIT: &str = script!("load/wait.sh");
 
 /// Fails if a query returns the names of any databases.
 const NONE_EXISTS: &str = script!("load/none_exists.sh");
@@ -41,11 +39,14 @@ const NONE_EXISTS: &str = script!("load/none_exists.sh");
 /// statement was reached. The client also prints each failed statement, which may be of any size.
 const FORCED: &str = script!("load/forced.sh");
 
-/// Runs all statements, whichever fail, and prints only the errors and our own marks.
-const TRYING: &str = script!("load/trying.sh");
+/// Runs the statements that a query returns. What only MySQL's system users may drop stays; the trial has said so.
+const DROP: &str = script!("load/drop.sh");
 
-/// Follows `FORCED`, and creates the marker table with the errors as its comment.
-const MARK: &str = script!("load/mark.sh");
+/// The client as `mysql::clients` needs it.
+const CLIENT: &str = script!("load/client.sh");
+
+/// Prints which of two lines of input the account may not run.
+const WAY: &str = script!("load/way.sh");
 
 /// Follows `FORCED`, and exits with `$status` if there were errors.
 const REPORT: &str = script!("load/report.sh");
@@ -68,17 +69,13 @@ impl Restore<'_> {
             if !trial.is_empty() {
                 let title = format!("create the {} of {} on trial", self.mysql_program_kinds(), stage.name);
                 let verify = std::mem::replace(&mut last, Task::Trial(stage.source.clone()));
-                trials.push(self.action(last.clone(), title, &[verify], trial));
-            }
-            let aside = ", and the old ones out of the way; foreign keys to them are created again";
-            let aside = if self.target.replace { aside } else { "" };
-            let title = format!("move the tables of {} into place{aside}", stage.name);
-            let mut commands = self.mysql_move(stage);
-            if stages.len() > 1 {
-                commands.extend(self.mysql_program_files(stage, FORCED, &Through::StandIns));
+                let through = Through::TrialWithin(self.staging(stage, true));
+                let other_way =
+                    self.mysql_within(stage, None, self.mysql_program_files(stage, CLIENT, &through));
+                trials.push(Action { other_way, ..self.action(last.clone(), title, &[verify], trial) });
             }
             let needs: Vec<Task> = [last].into_iter().chain(waits.then_some(Task::Wait)).collect();
-            places.push(self.action(Task::Place(stage.source.clone()), title, &needs, commands));
+            places.push(self.mysql_place(file, stage, &needs, stages.len() > 1));
         }
         // Load all databases before moving any, so that an interrupted run can reuse what it has loaded. Trials
         // run one at a time, because each replaces views that the others may refer to.
@@ -120,10 +117,54 @@ impl Restore<'_> {
         Scope { from: stage.source.clone(), to: stage.name.clone(), tables: self.target.tables.clone() }
     }
 
+    fn staging(&self, stage: &Stages, is_within: bool) -> Staging {
+        let is_shared = self.files("dump").any(|file| file.subject == stage.source && self.is_shared(file));
+        let jobs = if is_shared { self.target.jobs } else { Some(1) };
+        Staging {
+            scope: self.scope(stage),
+            staged: stage.loaded.clone(),
+            is_rehearsal: self.target.is_rehearsal(),
+            is_within,
+            jobs,
+        }
+    }
+
+    /// The way for an account that may rename tables in the final database, but not in the temporary ones. The server checks
+    /// the privileges before it looks for the table.
+    fn mysql_within(
+        &self,
+        stage: &Stages,
+        check: Option<Check>,
+        commands: Vec<CommandLine>,
+    ) -> Option<Box<OtherWay>> {
+        let [loaded, old, own] =
+            [&stage.loaded, &stage.old, &stage.name].map(|name| format!("{}.lifeboat_absent", quoted(name)));
+        let probes = Stdin::Text(format!("RENAME TABLE {loaded} TO {old};\nRENAME TABLE {own} TO {own};\n"));
+        let question = Check::Prints { command: self.with_client(WAY, &[], None, probes), text: "1".into() };
+        let condition = format!("the account may not create the database {}", stage.loaded);
+        (!self.target.is_ours).then(|| Box::new(OtherWay { condition, question, check, commands }))
+    }
+
+    fn passing(&self, file: &AttachedFile, through: Through) -> CommandLine {
+        CommandLine { through: Some(through), ..self.with_client(CLIENT, &[], None, self.entry(&file.path)) }
+    }
+
+    /// A check that the SQL `condition` holds.
+    fn holds(&self, condition: &str) -> Check {
+        Check::Prints {
+            command: self.mysql_client(None).reads(format!("SELECT {condition};\n")),
+            text: "1".into(),
+        }
+    }
+
     /// A condition that `column` names one of the tables to restore.
     fn is_chosen(&self, column: &str) -> String {
         let each: Vec<String> = self.target.tables.iter().map(|table| is(column, table)).collect();
-        if each.is_empty() { "TRUE".to_owned() } else { format!("({})", each.join(" OR ")) }
+        if each.is_empty() {
+            format!("{column} NOT REGEXP {TEMPORARY}")
+        } else {
+            format!("({})", each.join(" OR "))
+        }
     }
 
     /// A condition that `column` names a live table that gives way. One that the backup could not dump stays,
@@ -162,9 +203,10 @@ impl Restore<'_> {
     /// Fails if a database that must not be replaced has tables, unless an earlier attempt has moved them
     /// there.
     fn mysql_begin(&self, stages: &[Stages]) -> Action {
-        let table = "SELECT 1 FROM information_schema.tables WHERE table_schema";
         let look = |stage: &Stages| {
-            let (name, loaded) = (literal(&stage.name), literal(&stage.loaded));
+            let name = literal(&stage.name);
+            let [placed, placed_within] =
+                [false, true].map(|is_within| has_marker(&self.staging(stage, is_within), PLACED, ""));
             let shown = if self.target.tables.is_empty() {
                 name.clone()
             } else {
@@ -172,7 +214,7 @@ impl Restore<'_> {
             };
             format!(
                 "SELECT DISTINCT {shown} FROM information_schema.tables WHERE table_schema = {name} AND {} \
-                 AND NOT EXISTS ({table} = {loaded} AND table_name = '{PLACED}');\n",
+                 AND NOT {placed} AND NOT {placed_within};\n",
                 self.is_chosen("table_name")
             )
         };
@@ -201,31 +243,27 @@ impl Restore<'_> {
             is(&format!("LEFT(schema_name, {})", prefix.chars().count()), prefix),
             literal(old)
         );
-        let load = self.with_client(&[FORCED, MARK].concat(), &[], Some(loaded), self.entry(&file.path));
+        let load = |is_within| self.passing(file, Through::Load(self.staging(stage, is_within)));
         let commands = vec![
             self.with_client(GENERATED, &[&clear], None, Stdin::Nothing),
             self.mysql_client(None).reads(format!("CREATE DATABASE {};\n", quoted(loaded))),
-            CommandLine { through: Some(Through::Tables(self.scope(stage))), ..load },
+            load(false),
         ];
-        let placed =
-            if self.target.resumes { format!(" OR table_schema = {}", literal(name)) } else { String::new() };
         // A load that was rejected is repeated, since its cause may have been removed.
         let sound = if self.target.accept { "" } else { " AND table_comment = ''" };
         // Reload if the tables were moved into place but their database has since been dropped. A replacement
         // always does, because those tables have been in use since.
-        let keeps = !self.target.replace || self.target.resumes;
-        let query = format!(
-            "SELECT COUNT(*) > 0 FROM information_schema.tables WHERE table_schema = {} AND \
-             (table_name = '{LOADED}'{sound} OR {keeps} AND table_name = '{PLACED}' AND EXISTS \
-             (SELECT 1 FROM information_schema.tables WHERE table_schema = {} AND {})){placed};\n",
-            literal(loaded),
-            literal(name),
-            self.is_chosen("table_name")
-        );
-        let check = Check::Prints { command: self.mysql_client(None).reads(query), text: "1".into() };
+        let (resumes, keeps, live) =
+            (self.target.resumes, !self.target.replace, has_table(name, &self.is_chosen("table_name")));
+        let check = |is_within| {
+            let staging = self.staging(stage, is_within);
+            let (loaded, placed) = (has_marker(&staging, LOADED, sound), has_marker(&staging, PLACED, ""));
+            Some(self.holds(&format!("{loaded} OR ({resumes} OR {keeps} AND {placed}) AND {live}")))
+        };
         let title = format!("load the tables of {name}");
         Action {
-            check: Some(check),
+            check: check(false),
+            other_way: self.mysql_within(stage, check(true), vec![load(true)]),
             ..self.action(Task::Load(source.clone()), title, &[Task::Begin], commands)
         }
     }
@@ -233,20 +271,16 @@ impl Restore<'_> {
     fn mysql_compare(&self, file: &AttachedFile, stage: &Stages, then: Vec<CommandLine>) -> Action {
         let (task, load) = (Task::Verify(stage.source.clone()), Task::Load(stage.source.clone()));
         let title = format!("compare the tables of {} with their dump", stage.name);
-        let mut look = self.with_client(r#"exec "$@""#, &[], None, self.entry(&file.path));
-        look.argv.extend(session::OPTIONS.map(str::to_owned));
-        let (scope, staged) = (self.scope(stage), stage.loaded.clone());
-        look.through = Some(Through::Comparison { scope, staged, is_rehearsal: self.target.is_rehearsal() });
-        let query = format!(
-            "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = {} \
-             AND table_name = '{PLACED}';\n",
-            literal(&stage.loaded)
-        );
-        // Skip the comparison if the tables have already been moved out of the temporary database.
-        let check = Check::Prints { command: self.mysql_client(None).reads(query), text: "1".into() };
+        let look = |is_within| vec![self.passing(file, Through::Comparison(self.staging(stage, is_within)))];
+        // Skip the comparison if the tables have already been moved into place.
+        let check = |is_within| {
+            (!self.target.resumes)
+                .then(|| self.holds(&has_marker(&self.staging(stage, is_within), PLACED, "")))
+        };
         Action {
-            check: (!self.target.resumes).then_some(check),
-            ..self.action(task, title, &[load], [vec![look], then].concat())
+            check: check(false),
+            other_way: self.mysql_within(stage, check(true), look(true)),
+            ..self.action(task, title, &[load], [look(false), then].concat())
         }
     }
 
@@ -254,105 +288,14 @@ impl Restore<'_> {
     fn mysql_trial(&self, stage: &Stages, all: &[Stages], only_stand_ins: bool) -> Vec<CommandLine> {
         let staged = all.iter().map(|one| (one.source.clone(), one.loaded.clone())).collect();
         let through = Through::Trial(Trial { scope: self.scope(stage), staged, only_stand_ins });
-        let command = |file: &AttachedFile| CommandLine {
-            through: Some(through.clone()),
-            ..self.with_client(TRYING, &[], None, self.entry(&file.path))
-        };
         self.files("programs")
             .filter(|file| self.target.replace && file.subject == stage.source)
-            .map(command)
+            .map(|file| self.passing(file, through.clone()))
             .collect()
-    }
-
-    /// The move drops the live triggers first, and the server goes on with it even if the client is gone. So a
-    /// long transaction is waited for here, where an interrupt changes nothing. Renaming a table to itself takes the
-    /// same lock and privileges as the move, and is then refused.
-    fn mysql_wait(&self, stages: &[Stages]) -> Action {
-        let live: Vec<String> = stages.iter().map(|stage| is("table_schema", &stage.name)).collect();
-        let table = format!("{}, '.', {}", identifier("table_schema"), identifier("table_name"));
-        let query = format!(
-            "SELECT CONCAT('RENAME TABLE ', {table}, ' TO ', {table}, ';') FROM information_schema.tables \
-             WHERE ({}) AND {} AND table_type <> 'VIEW'",
-            live.join(" OR "),
-            self.is_chosen("table_name")
-        );
-        let command = self.with_client(WAIT, &[], None, Stdin::Text(query));
-        let title = "wait for the transactions that use the live tables".into();
-        self.action(Task::Wait, title, &[Task::Begin], vec![command])
     }
 
     fn mysql_program_kinds(&self) -> &'static str {
         if self.target.tables.is_empty() { "views, routines, triggers and events" } else { "triggers" }
-    }
-
-    /// Moves the new tables of a database into place, and the old ones out of the way, unless that was
-    /// already done.
-    fn mysql_move(&self, stage: &Stages) -> Vec<CommandLine> {
-        let Stages { name, loaded, old, .. } = stage;
-        let (its_name, its_old) = (quoted(name), quoted(old));
-        let (mut before, mut away) = (format!("CREATE DATABASE IF NOT EXISTS {its_name}; "), String::new());
-        if self.target.replace {
-            // An old database left by an earlier run may be referenced by other databases' foreign keys,
-            // which are redirected below. Triggers are dropped below too, because a table with triggers
-            // cannot change database.
-            before.push_str(&format!(
-                "SET FOREIGN_KEY_CHECKS = 0; DROP DATABASE IF EXISTS {its_old}; SET FOREIGN_KEY_CHECKS = 1; \
-                 CREATE DATABASE {its_old}; "
-            ));
-            let (there, chosen) = (is("table_schema", name), self.is_replaced(stage, "table_name"));
-            away = format!("OR {there} AND {chosen}");
-        }
-        let dropping = |kind: &str, of: &str, condition: String| {
-            let (schema, object) = (identifier(&format!("{of}_schema")), identifier(&format!("{of}_name")));
-            format!(
-                "COALESCE((SELECT GROUP_CONCAT('DROP {kind} ', {schema}, '.', {object}, '; ' SEPARATOR '') \
-                 FROM information_schema.{kind}s WHERE {condition}), '')"
-            )
-        };
-        let is_loaded = is("table_schema", loaded);
-        // In the way are the triggers of a trial, views that have the name of a new table, and the live triggers.
-        let exact = "CAST(IF(@@lower_case_table_names > 0, LOWER(table_name), table_name) AS BINARY)";
-        let new_tables = format!(
-            "SELECT {exact} FROM information_schema.tables WHERE {is_loaded} AND table_type <> 'VIEW'"
-        );
-        let obstacles = [
-            dropping("trigger", "trigger", is("trigger_schema", loaded)),
-            dropping("view", "table", format!("{} AND {exact} IN ({new_tables})", is("table_schema", name))),
-            dropping(
-                "trigger",
-                "trigger",
-                format!(
-                    "{} AND {}",
-                    is("trigger_schema", name),
-                    self.is_replaced(stage, "event_object_table")
-                ),
-            ),
-        ];
-        let query = format!(
-            "SET SESSION group_concat_max_len = 1073741824, sql_mode = ''; \
-             SELECT CONCAT({before}, {obstacles}, 'RENAME TABLE ', \
-             GROUP_CONCAT({schema}, '.', {table}, ' TO ', CASE WHEN table_schema = {name} THEN {its_old} \
-             WHEN table_name = '{LOADED}' THEN {schema} ELSE {its_name} END, '.', \
-             IF(table_schema = {loaded} AND table_name = '{LOADED}', '{PLACED}', {table}) \
-             ORDER BY table_schema = {loaded} SEPARATOR ', ')) FROM information_schema.tables \
-             WHERE ({is_loaded} {away}) AND table_type <> 'VIEW' \
-             HAVING SUM(table_schema = {loaded} AND table_name = '{LOADED}') = 1",
-            before = literal(&before),
-            obstacles = if self.target.replace { obstacles.join(", ") } else { obstacles[0].clone() },
-            schema = identifier("table_schema"),
-            table = identifier("table_name"),
-            name = literal(name),
-            loaded = literal(loaded),
-            its_old = literal(&its_old),
-            its_name = literal(&its_name),
-        );
-        let mut commands = vec![self.with_client(GENERATED, &[&query], None, Stdin::Nothing)];
-        if self.target.replace {
-            let usual = if self.engine == Engine::Mysql { "NO ACTION" } else { "RESTRICT" };
-            let foreign = foreign_keys(name, old, usual);
-            commands.push(self.with_client(GENERATED, &[&foreign], None, Stdin::Nothing));
-        }
-        commands
     }
 
     /// Drops the views, routines and events that were left when the old tables were moved away.
@@ -370,7 +313,7 @@ impl Restore<'_> {
             drop("routine_type", "routine_name", "routines", "routine_schema"),
             drop("'EVENT'", "event_name", "events", "event_schema"),
         ];
-        self.with_client(GENERATED, &[&query.join(" UNION ALL ")], None, Stdin::Nothing)
+        self.with_client(DROP, &[], None, Stdin::Text(query.join(" UNION ALL ")))
     }
 
     /// Commands that pass the views, routines, triggers and events of a database `through` to `script`.
@@ -389,61 +332,30 @@ impl Restore<'_> {
         let mut commands =
             Vec::from_iter((self.target.replace && scope.is_whole()).then(|| self.mysql_old_programs(stage)));
         commands.extend(self.mysql_program_files(stage, &self.reporting(), &Through::Programs(scope)));
+        let unmark = format!("DROP TABLE IF EXISTS {};\n", self.staging(stage, true).path_of(PLACED));
+        let other_way = self.mysql_within(
+            stage,
+            None,
+            [commands.clone(), vec![self.mysql_client(None).reads(unmark)]].concat(),
+        );
         let (loaded, old) = (quoted(&stage.loaded), quoted(&stage.old));
         commands.push(self.mysql_client(None).reads(format!(
             "SET FOREIGN_KEY_CHECKS = 0;\nDROP DATABASE IF EXISTS {old};\nDROP DATABASE IF EXISTS {loaded};\n"
         )));
         let title = format!("create the {what} of {}", stage.name);
-        self.action(
-            Task::Programs(stage.source.clone()),
-            title,
-            &[Task::Place(stage.source.clone())],
-            commands,
-        )
+        let needs = [Task::Place(stage.source.clone())];
+        Action { other_way, ..self.action(Task::Programs(stage.source.clone()), title, &needs, commands) }
     }
 }
 
-/// A condition that `column` is `name`. The catalogue compares without case and accents, and would take
-/// `Shop` for `shop` even where both exist.
-fn is(column: &str, name: &str) -> String {
-    let name = literal(name);
+/// A condition that `database` has a table that meets `condition`.
+fn has_table(database: &str, condition: &str) -> String {
     format!(
-        "({column} = {name} AND (@@lower_case_table_names > 0 OR CAST({column} AS BINARY) = CAST({name} AS BINARY)))"
+        "EXISTS (SELECT 1 FROM information_schema.tables WHERE table_schema = {} AND {condition})",
+        literal(database)
     )
 }
 
-/// An SQL expression that quotes the value of `column` as an identifier.
-fn identifier(column: &str) -> String {
-    format!("CONCAT('`', REPLACE({column}, '`', '``'), '`')")
-}
-
-/// A query that generates statements to point other databases' foreign keys back at `name`. The keys followed
-/// the old tables when those were moved to `old`. The default rule, `usual`, is omitted, because MariaDB
-/// would record it as a different rule.
-fn foreign_keys(name: &str, old: &str, usual: &str) -> String {
-    let list = |column: &str| format!("GROUP_CONCAT({} ORDER BY ordinal_position)", identifier(column));
-    format!(
-        "SET SESSION group_concat_max_len = 1073741824; \
-         SELECT CONCAT('SET FOREIGN_KEY_CHECKS = 0; ALTER TABLE ', {schema}, '.', {table}, \
-         ' DROP FOREIGN KEY ', {key}, '; ALTER TABLE ', {schema}, '.', {table}, \
-         ' ADD CONSTRAINT ', {key}, ' FOREIGN KEY (', \
-         {columns}, ') REFERENCES ', {name}, '.', {referenced}, ' (', {referenced_columns}, ')', \
-         IF(delete_rule = '{usual}', '', CONCAT(' ON DELETE ', delete_rule)), \
-         IF(update_rule = '{usual}', '', CONCAT(' ON UPDATE ', update_rule)), ';') \
-         FROM information_schema.key_column_usage \
-         JOIN information_schema.referential_constraints \
-         USING (constraint_schema, constraint_name, table_name) \
-         WHERE {is_old} AND table_schema <> {old} \
-         GROUP BY table_schema, table_name, constraint_name, \
-         key_column_usage.referenced_table_name, delete_rule, update_rule",
-        schema = identifier("table_schema"),
-        table = identifier("table_name"),
-        key = identifier("constraint_name"),
-        columns = list("column_name"),
-        name = literal(&quoted(name)),
-        referenced = identifier("key_column_usage.referenced_table_name"),
-        referenced_columns = list("referenced_column_name"),
-        is_old = is("referenced_table_schema", old),
-        old = literal(old),
-    )
+fn has_marker(staging: &Staging, marker: &str, more: &str) -> String {
+    has_table(staging.database(), &format!("table_name = '{}'{more}", staging.name_of(marker)))
 }

@@ -8,11 +8,9 @@ use std::ops::Range;
 
 use crate::database::mysql::script::corrected;
 use crate::database::mysql::table::{identifier, quoted};
-use crate::system::action::through::Scope;
+use crate::system::action::through::{Scope, Staging};
 
 const KINDS: [&str; 6] = ["TRIGGER", "EVENT", "PROCEDURE", "FUNCTION", "PACKAGE", "VIEW"];
-/// The view with which a trial finds out whether it may name a definer.
-pub const PROBE: &str = "lifeboat_definer";
 /// The words after which a qualified name is that of a table or program, not of a column.
 const BEFORE_OBJECTS: [&str; 11] = [
     "FROM",
@@ -62,7 +60,9 @@ pub fn stand_ins(dump: &[u8]) -> Vec<u8> {
             || statement.creates("EVENT")
             || is_final_view)
     };
-    statements(dump).into_iter().filter(is_wanted).flatten().copied().collect()
+    let wanted: Vec<u8> = statements(dump).into_iter().filter(is_wanted).flatten().copied().collect();
+    // The second attempt creates those whose definers the account may not name.
+    [wanted.clone(), without_definers(&wanted, |_| true)].concat()
 }
 
 /// `dump` without the statements that alter tables or the database.
@@ -75,15 +75,38 @@ pub fn without_alterations(dump: &[u8]) -> Vec<u8> {
         .collect()
 }
 
-/// `dump` with its views and routines defined by whoever loads it, and the `DEFINER=…` clauses that they had.
-pub fn without_definers(dump: &[u8]) -> (Vec<u8>, BTreeSet<&[u8]>) {
-    let (mut out, mut clauses) = (Vec::new(), BTreeSet::new());
-    for text in statements(dump) {
-        let clause = Statement::new(text).definer().unwrap_or_default();
-        out.extend([&text[..clause.start], &text[clause.end..]].concat());
-        clauses.extend((!clause.is_empty()).then(|| &text[clause]));
-    }
-    (out, clauses)
+/// The `DEFINER=…` clauses in `dump`.
+pub fn definers(dump: &[u8]) -> BTreeSet<&[u8]> {
+    statements(dump)
+        .into_iter()
+        .filter_map(|text| Some(text[Statement::new(text).definer()?].trim_ascii()))
+        .collect()
+}
+
+/// `dump` without the clauses that are `unwanted`, so that whoever loads it becomes the definer.
+pub fn without_definers(dump: &[u8], unwanted: impl Fn(&[u8]) -> bool) -> Vec<u8> {
+    let without = |text: &[u8]| {
+        let clause = Statement::new(text)
+            .definer()
+            .filter(|clause| unwanted(text[clause.clone()].trim_ascii()))
+            .unwrap_or_default();
+        [&text[..clause.start], &text[clause.end..]].concat()
+    };
+    statements(dump).into_iter().flat_map(without).collect()
+}
+
+/// The SQL that creates each program of `dump` under a temporary name and drops it, in the lines that it had.
+pub fn on_trial(dump: &[u8], staging: &Staging) -> Vec<u8> {
+    let tried = |text: &[u8]| {
+        let statement = Statement::new(text);
+        if statement.begins(&["SET"]) || statement.begins(&["DELIMITER"]) {
+            return text.to_vec();
+        }
+        statement
+            .on_trial(staging)
+            .unwrap_or_else(|| text.iter().copied().filter(|byte| *byte == b'\n').collect())
+    };
+    statements(dump).into_iter().flat_map(tried).collect()
 }
 
 /// The grants on the chosen tables in `users`, a dump of users.
@@ -178,19 +201,42 @@ impl<'a> Statement<'a> {
     /// What this creates, such as `trigger audit`.
     fn subject(&self) -> Option<String> {
         let kind = self.find(&KINDS).filter(|_| self.begins(&["CREATE"]))?;
-        let name = &self.tokens.get(if self.is(kind + 2, ".") { kind + 3 } else { kind + 1 })?.text;
-        Some(match self.definer().filter(|_| name == PROBE) {
-            Some(clause) => {
-                format!("all views and routines with {}", String::from_utf8_lossy(&self.text[clause]).trim())
-            }
-            None => format!("{} {name}", self.tokens[kind].text.to_lowercase()),
-        })
+        Some(format!("{} {}", self.tokens[kind].text.to_lowercase(), self.name_after(kind)?.text))
     }
 
-    /// The place of the `DEFINER=…` clause, if this creates a view or a routine.
+    /// The name that follows the word at `index`, without its database.
+    fn name_after(&self, index: usize) -> Option<&Token> {
+        let at = if self.is(index + 1, "IF") { index + 4 } else { index + 1 };
+        self.tokens.get(if self.is(at + 1, ".") { at + 2 } else { at })
+    }
+
+    fn on_trial(&self, staging: &Staging) -> Option<Vec<u8>> {
+        let kind = self.find(&KINDS).filter(|at| self.begins(&["CREATE"]) && !self.is(*at, "PACKAGE"))?;
+        let name = quoted(&staging.name_of("lifeboat_trial"));
+        let mut changes = vec![(self.name_after(kind)?, name.clone())];
+        if self.is(kind, "TRIGGER") {
+            let table = self.name_after(self.find(&["ON"])?)?;
+            changes.push((table, quoted(&staging.name_of(&table.text))));
+        }
+        changes.extend(self.enabled().map(|at| (&self.tokens[at], "DISABLE".to_owned())));
+        let mut text = self.text.trim_ascii_end().to_vec();
+        for (token, new) in changes.into_iter().rev() {
+            text.splice(token.place.clone(), new.bytes());
+        }
+        let delimiter = if text.ends_with(b";;") { ";;" } else { ";" };
+        let drop = format!(" DROP {} IF EXISTS {name}{delimiter} ", self.tokens[kind].text);
+        Some([drop.as_bytes(), &text, drop.as_bytes(), b"\n"].concat())
+    }
+
+    /// The place of the word that enables an event.
+    fn enabled(&self) -> Option<usize> {
+        self.find(&["ENABLE", "DO"]).filter(|at| self.is(*at, "ENABLE") && self.creates("EVENT"))
+    }
+
+    /// The place of the `DEFINER=…` clause.
     fn definer(&self) -> Option<Range<usize>> {
-        ["VIEW", "FUNCTION", "PROCEDURE"].into_iter().find(|kind| self.creates(kind))?;
-        let next = self.find(&["SQL", "VIEW", "AGGREGATE", "FUNCTION", "PROCEDURE"])?;
+        let next =
+            self.find(&[&KINDS[..], &["SQL", "AGGREGATE"]].concat()).filter(|_| self.begins(&["CREATE"]))?;
         let start = self.tokens[self.find(&["DEFINER"]).filter(|at| *at < next)?].place.start;
         let clause = &self.text[start..self.tokens[next].place.start];
         Some(start..start + clause.windows(2).position(|pair| pair == b"*/").unwrap_or(clause.len()))
@@ -219,8 +265,7 @@ impl<'a> Statement<'a> {
             _ if index == 0 || !self.is(index + 1, ".") || self.is(index - 1, ".") => false,
             _ => !has_namesake || self.names_object(index),
         };
-        let enabled =
-            self.find(&["ENABLE", "DO"]).filter(|at| self.is(*at, "ENABLE") && self.creates("EVENT"));
+        let enabled = self.enabled();
         let (mut out, mut done) = (Vec::new(), 0);
         for (index, token) in self.tokens.iter().enumerate() {
             let new = match index {

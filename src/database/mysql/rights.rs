@@ -46,6 +46,12 @@ impl Source {
         Ok(true)
     }
 
+    /// Any other failure than a refusal is left to the dump of the users to report.
+    pub(super) fn may_read_users(&self, client: &str) -> bool {
+        let answer = self.rows(client, "SELECT 1 FROM mysql.user LIMIT 0");
+        !answer.is_err_and(|error| error.0.contains("ERROR 1142 "))
+    }
+
     /// Adds the missing privilege to `error`, if the dump program could not read another account's routine.
     pub(super) fn with_routine_hint(&self, error: ContributeError) -> ContributeError {
         if !error.0.contains(" privileges to SHOW CREATE ") {

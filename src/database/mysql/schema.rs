@@ -21,12 +21,14 @@ pub struct Schema {
     pub broken_views: Vec<String>,
     /// Tables that the server cannot read.
     pub unreadable: Vec<String>,
+    /// Those of a load that is not finished.
+    pub temporary: Vec<String>,
 }
 
 impl Schema {
-    /// What would make the dump program fail.
+    /// What the dump program must not see.
     pub fn broken(&self) -> impl Iterator<Item = &String> {
-        self.broken_views.iter().chain(&self.unreadable)
+        self.broken_views.iter().chain(&self.unreadable).chain(&self.temporary)
     }
 
     /// What is not part of the dump of the tables.

@@ -4,7 +4,7 @@
 //! One statement is held in memory: about a megabyte, or a single larger row, as in the server's own client.
 
 use std::borrow::Cow;
-use std::io::{self, BufRead, Read};
+use std::io::{self, BufRead};
 
 use crate::database::mysql::table::{Column, Table, blanked, identifier};
 
@@ -77,7 +77,7 @@ fn complete(
     Ok(())
 }
 
-fn strange(text: &[u8]) -> io::Error {
+pub fn strange(text: &[u8]) -> io::Error {
     let start = String::from_utf8_lossy(&text[..text.len().min(80)]);
     io::Error::other(format!("cannot understand this statement of the dump: {start:?}"))
 }
@@ -220,33 +220,6 @@ pub fn corrected(line: &[u8]) -> Option<Vec<u8>> {
     // A date such as the 31st of April would become zero.
     let rest = line.strip_prefix(MODE).filter(|rest| rest.starts_with(b"'"))?;
     Some([MODE, b",ALLOW_INVALID_DATES", rest].concat())
-}
-
-/// A reader of the text that a function appends to a buffer, call by call, until it returns false.
-pub struct Produced<F> {
-    produce: F,
-    buffer: Vec<u8>,
-    at: usize,
-    has_ended: bool,
-}
-
-impl<F: FnMut(&mut Vec<u8>) -> io::Result<bool>> Produced<F> {
-    pub fn new(produce: F) -> Self {
-        Self { produce, buffer: Vec::new(), at: 0, has_ended: false }
-    }
-}
-
-impl<F: FnMut(&mut Vec<u8>) -> io::Result<bool>> Read for Produced<F> {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        while self.at == self.buffer.len() && !self.has_ended {
-            self.buffer.clear();
-            self.at = 0;
-            self.has_ended = !(self.produce)(&mut self.buffer)?;
-        }
-        let len = (&self.buffer[self.at..]).read(into)?;
-        self.at += len;
-        Ok(len)
-    }
 }
 
 #[cfg(test)]

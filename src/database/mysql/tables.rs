@@ -7,9 +7,11 @@ use std::collections::BTreeSet;
 use std::io::{self, BufRead, Read};
 
 use crate::database::mysql::literal;
-use crate::database::mysql::script::{Insert, Piece, Produced, Script, corrected, push_hex, value};
+use crate::database::mysql::script::{Insert, Piece, Script, corrected, push_hex, strange, value};
+use crate::database::mysql::staging::Renaming;
 use crate::database::mysql::table::{Column, Kind, Table, blanked, identifier, quoted};
-use crate::system::action::through::Scope;
+use crate::database::produced::Produced;
+use crate::system::action::through::{Scope, Staging};
 
 /// The dump program ends a statement at about a megabyte, so a longer one has a single large row.
 const STATEMENT_MAX_BYTES: usize = 2 << 20;
@@ -19,23 +21,42 @@ const PART_BYTES: usize = 256 << 10;
 /// The statements that begin the section of a table or sequence.
 const BEGINNINGS: [&str; 3] = ["DROP TABLE IF EXISTS ", "DROP SEQUENCE IF EXISTS ", "CREATE SEQUENCE "];
 
-/// The SQL that loads the chosen tables of `dump` into the current database.
-pub fn prepared<'a>(dump: impl BufRead + Send + 'a, scope: &'a Scope) -> impl Read + Send + 'a {
-    let mut load = Load {
-        script: Script::new(dump),
-        scope,
-        table: None,
-        is_chosen: true,
-        sequence: None,
-        seen: BTreeSet::new(),
-        analyses: String::new(),
-    };
-    Produced::new(move |out: &mut Vec<u8>| load.advance(out))
+/// The other statements that name one, up to its name.
+const NAMING: [&str; 3] = ["/*!40000 ALTER TABLE ", "DO SETVAL(", "SELECT SETVAL("];
+/// What a load within the live database can do without. It changes nothing but its own tables.
+const NEEDLESS: [&str; 4] = ["DROP ", "ALTER DATABASE ", "--", "\n"];
+/// A lock would keep the other connections out, and so would an open transaction.
+const LOCKING: [&str; 5] =
+    ["LOCK TABLES ", "UNLOCK TABLES", "set autocommit=", "SET @OLD_AUTOCOMMIT=", "SET AUTOCOMMIT="];
+
+/// The SQL that loads the chosen tables of `dump` into the current database, over one connection.
+pub fn prepared<'a>(dump: impl BufRead + Send + 'a, staging: &'a Staging) -> impl Read + Send + 'a {
+    let mut load = Load::new(dump, staging, false);
+    Produced::new(move |out: &mut Vec<u8>| {
+        let goes_on = load.advance(out)?.is_some();
+        out.extend(load.analyses.bytes().take_while(|_| !goes_on));
+        Ok(goes_on)
+    })
 }
 
-struct Load<'a, R> {
+/// Which connections can take a statement.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Taker {
+    /// All need it: a setting from before the first table.
+    Each,
+    First,
+    /// Rows whose order does not matter.
+    Any,
+}
+
+pub struct Load<'a, R> {
     script: Script<R>,
+    staging: &'a Staging,
     scope: &'a Scope,
+    is_mariadb: bool,
+    /// Who can take the rows of the latest table.
+    rows: Taker,
+    pub renamings: Vec<Renaming>,
     /// The latest table that was defined.
     table: Option<Table>,
     /// Whether the current section is loaded.
@@ -43,19 +64,37 @@ struct Load<'a, R> {
     /// The first value of the latest sequence, and its increment.
     sequence: Option<(i128, i128)>,
     seen: BTreeSet<String>,
-    analyses: String,
+    pub analyses: String,
 }
 
-impl<R: BufRead> Load<'_, R> {
-    fn advance(&mut self, out: &mut Vec<u8>) -> io::Result<bool> {
+impl<'a, R: BufRead> Load<'a, R> {
+    pub fn new(dump: R, staging: &'a Staging, is_mariadb: bool) -> Self {
+        let (script, scope) = (Script::new(dump), &staging.scope);
+        let (table, sequence, seen, analyses, renamings) = Default::default();
+        Self {
+            script,
+            staging,
+            scope,
+            is_mariadb,
+            rows: Taker::First,
+            renamings,
+            table,
+            is_chosen: true,
+            sequence,
+            seen,
+            analyses,
+        }
+    }
+
+    /// Appends the next statements to `out`; `None` at the end.
+    pub fn advance(&mut self, out: &mut Vec<u8>) -> io::Result<Option<Taker>> {
         let Some(piece) = self.script.advance()? else {
             if let Some(name) = self.scope.tables.iter().find(|name| !self.seen.contains(*name)) {
                 let there = Vec::from_iter(self.seen.iter().map(String::as_str)).join(", ");
                 let database = &self.scope.from;
                 return Err(io::Error::other(format!("{database} has no table {name:?}; it has {there}")));
             }
-            out.extend_from_slice(self.analyses.as_bytes());
-            return Ok(false);
+            return Ok(None);
         };
         let begun = match &piece {
             Piece::Table(table) => Some(table.name.clone()),
@@ -64,24 +103,75 @@ impl<R: BufRead> Load<'_, R> {
         };
         if let Some(name) = begun {
             self.is_chosen = self.scope.has(&name);
-            self.seen.insert(name);
+            if self.seen.insert(name.clone()) && self.is_chosen && self.staging.is_within {
+                self.renamings.push(Renaming {
+                    temporary: self.staging.name_of(&name),
+                    is_table: true,
+                    text: name.into(),
+                });
+            }
         }
         match piece {
             _ if !self.is_chosen => {}
-            Piece::Table(table) => {
-                out.extend(self.with_references());
-                if !table.is_indirect() {
-                    self.analyses += &format!("ANALYZE TABLE {};\n", quoted(&table.name));
-                }
-                self.table = Some(table);
-            }
-            Piece::Insert => self.insert(out)?,
-            Piece::Line => self.line(out),
+            Piece::Table(table) => self.define(table, out)?,
+            Piece::Insert => return self.rename().and_then(|()| self.insert(out)).map(|()| Some(self.rows)),
+            Piece::Line => self.line(out)?,
         }
-        Ok(true)
+        Ok(Some(if self.seen.is_empty() && is_setting(&self.script.text) {
+            Taker::Each
+        } else {
+            Taker::First
+        }))
     }
 
-    fn line(&mut self, out: &mut Vec<u8>) {
+    fn rename(&mut self) -> io::Result<()> {
+        if self.staging.is_within {
+            self.script.text =
+                self.staging.renamed(&self.script.text).ok_or_else(|| strange(&self.script.text))?;
+        }
+        Ok(())
+    }
+
+    fn define(&mut self, table: Table, out: &mut Vec<u8>) -> io::Result<()> {
+        // InnoDB keeps rows in the order of their primary key. Other indexes than trees lock more than a row.
+        let bare = blanked(&self.script.text);
+        let is_special = ["FULLTEXT ", "SPATIAL ", "VECTOR ", "USING HASH", "VERSIONING", "OVERLAPS"]
+            .iter()
+            .any(|word| bare.contains(word));
+        let is_plain = table.engine == "InnoDB" && bare.contains(" PRIMARY KEY (") && !is_special;
+        self.rows = if is_plain { Taker::Any } else { Taker::First };
+        if self.staging.is_within {
+            self.script.text = self.staging.with_constraints(
+                &table.name,
+                &self.script.text,
+                self.is_mariadb,
+                &mut self.renamings,
+            );
+        }
+        self.rename()?;
+        out.extend(self.with_references());
+        if !table.is_indirect() {
+            self.analyses += &format!("ANALYZE TABLE {};\n", quoted(&self.staging.name_of(&table.name)));
+        }
+        self.table = Some(table);
+        Ok(())
+    }
+
+    fn line(&mut self, out: &mut Vec<u8>) -> io::Result<()> {
+        let text = &self.script.text;
+        let begins = |starts: &[&str]| starts.iter().any(|start| text.starts_with(start.as_bytes()));
+        if begins(&LOCKING)
+            || self.staging.is_within && begins(&NEEDLESS)
+            || self.rows == Taker::Any && begins(&NAMING[..1])
+        {
+            return Ok(());
+        }
+        if begins(&BEGINNINGS) || begins(&NAMING) {
+            self.rename()?;
+        } else if self.staging.is_within && !is_setting(text) {
+            // Another statement that names something might change the live tables. The rest are comments and commits.
+            return if text.contains(&b'`') { Err(strange(text)) } else { Ok(()) };
+        }
         let number = |text: &[u8], after: &str| {
             let text = String::from_utf8_lossy(text);
             text.split_once(after)?.1.split(' ').next()?.parse::<i128>().ok()
@@ -98,6 +188,7 @@ impl<R: BufRead> Load<'_, R> {
         }
         let text = &self.script.text;
         out.extend_from_slice(corrected(text).as_ref().unwrap_or(text));
+        Ok(())
     }
 
     /// The current definition. Its foreign keys to tables that are not loaded name their final database.
@@ -108,10 +199,14 @@ impl<R: BufRead> Load<'_, R> {
         for (at, _) in blanked(text).match_indices(WORD) {
             let at = at + WORD.len();
             let Some((name, len)) = identifier(&text[at..]) else { continue };
-            if !self.scope.has(&name) && text.get(at + len) != Some(&b'.') {
-                out.extend_from_slice(&text[done..at]);
-                out.extend_from_slice(format!("{}.", quoted(&self.scope.to)).as_bytes());
-                done = at;
+            if text.get(at + len) != Some(&b'.') {
+                let place = if self.scope.has(&name) {
+                    quoted(&self.staging.name_of(&name))
+                } else {
+                    format!("{}.{}", quoted(&self.scope.to), quoted(&name))
+                };
+                out.extend([&text[done..at], place.as_bytes()].concat());
+                done = at + len;
             }
         }
         out.extend_from_slice(&text[done..]);
@@ -160,6 +255,13 @@ impl<R: BufRead> Load<'_, R> {
         }
         Ok(())
     }
+}
+
+/// Whether `line` changes only the session, or the client's mode.
+fn is_setting(line: &[u8]) -> bool {
+    let is_versioned = line.starts_with(b"/*!") || line.starts_with(b"/*M!");
+    let word = line.split(|byte| *byte == b' ').nth(usize::from(is_versioned));
+    line.ends_with(b";\n") && word == Some(b"SET") || line.starts_with(b"/*M!999999")
 }
 
 /// The sequence and its next value, if the latest piece of `script` sets one.

@@ -4,25 +4,17 @@
 use std::io::{self, BufReader, Read};
 use std::time::Instant;
 
-use crate::base::error_kind::chain;
 use crate::base::monitor::Interrupt;
+use crate::database::mysql::clients::{Clients, END, LENIENCE};
 use crate::database::mysql::compare::{Verdict, compare};
-use crate::database::mysql::{programs, tables, trial};
+use crate::database::mysql::within::Within;
+use crate::database::mysql::{definers, filling, granting, programs, tables, trial};
 use crate::sys::child::Ending;
 use crate::sys::command::{Cut, Finished, Input, Invocation};
-use crate::sys::dialogue::Dialogue;
 use crate::sys::error::{SysError, SysResult};
-use crate::system::action::through::Through;
+use crate::system::action::task::REMARK;
+use crate::system::action::through::{Staging, Through};
 use crate::text::escape;
-
-/// The first line of every load. It lifts rules that the data may be older than, and settings that would
-/// change it. Not every server has each setting or allows it, so errors in this line are ignored.
-const LENIENCE: &str = "SET sql_mode = ''; SET autocommit = 1; SET max_statement_time = 0; \
-    SET check_constraint_checks = 0; SET innodb_strict_mode = 0; SET explicit_defaults_for_timestamp = 1; \
-    SET system_versioning_alter_history = KEEP; SET sql_require_primary_key = 0; \
-    SET sql_generate_invisible_primary_key = 0; SET restrict_fk_on_non_standard_key = 0;\n";
-/// The last statement of every load. Its answer shows that the client has come that far.
-const END: &str = "\nSELECT '--lifeboat-end--';\n";
 
 impl Through {
     /// Runs `client` on `dump`. Differences are reported as a script would report them.
@@ -43,39 +35,50 @@ impl Through {
             let read = dump.read_to_end(&mut text);
             read.map(|_| text).map_err(|error| SysError::new("read", "the dump", error))
         };
+        let clients = Clients { invocation: client, interrupt };
+        let judged = |verdict| Ok(report(verdict, begun, interrupt));
         match self {
-            Through::Tables(scope) => load(&mut tables::prepared(dump, scope)),
+            Through::Tables(scope) => {
+                let staging = Staging { scope: scope.clone(), ..Staging::default() };
+                load(&mut tables::prepared(dump, &staging))
+            }
+            Through::Load(staging) => {
+                let cleared = if staging.is_within { Within { clients, staging }.clear() } else { Ok(()) };
+                judged(cleared.and_then(|()| filling::fill(dump, clients, staging)).map(Ok))
+            }
+            Through::SwapWithin { staging, replaced } => {
+                judged(Within { clients, staging }.swap(replaced).map(Ok))
+            }
+            Through::Users { without } => judged(granting::grant(&whole()?, without, clients).map(Ok)),
             Through::Programs(scope) => {
-                let sql = programs::prepared(&whole()?, scope);
-                let finished = load(&mut sql.as_slice())?;
-                let errors: Vec<String> =
-                    finished.stderr_tail.lines().map(|error| programs::named(error, &sql, 2)).collect();
-                Ok(Finished { stderr_tail: escape::lines(&errors.join("\n")).to_string(), ..finished })
+                create(&programs::prepared(&whole()?, scope), |mut sql| load(&mut sql))
             }
             Through::StandIns => load(&mut programs::stand_ins(&whole()?).as_slice()),
             Through::Grants(scope) => load(&mut programs::grants(&whole()?, scope).as_slice()),
-            Through::Trial(trial) => {
-                let run = |mut sql: &[u8]| lines(load(&mut sql));
-                Ok(report(trial::judge(trial, &whole()?, run), begun, interrupt))
-            }
-            Through::Comparison { scope, staged, is_rehearsal } => {
-                let connect =
-                    || Dialogue::start(client, interrupt).map_err(|error| io::Error::other(chain(&error)));
-                Ok(report(compare(dump, &connect, (scope, staged), *is_rehearsal), begun, interrupt))
-            }
+            Through::Trial(trial) => judged(trial::judge(trial, &whole()?, clients)),
+            Through::TrialWithin(staging) => judged(trial::judge_within(staging, &whole()?, clients)),
+            Through::Comparison(staging) => judged(compare(dump, clients, staging)),
         }
     }
 }
 
-/// What a client has printed for a load, without the errors of `LENIENCE`. Fails unless it came to the end.
-fn lines(finished: SysResult<Finished>) -> io::Result<Vec<String>> {
-    let finished = finished.map_err(|error| io::Error::other(chain(&error)))?;
-    let text = finished.text();
-    if !text.lines().any(|line| line == "--lifeboat-end--") {
-        let last = text.lines().last().map_or_else(|| finished.describe(), str::to_owned);
-        return Err(io::Error::other(format!("the client ended too early: {last}")));
+/// Creates programs. Those whose definer the account may not name become its own.
+fn create(sql: &[u8], load: impl Fn(&[u8]) -> SysResult<Finished>) -> SysResult<Finished> {
+    let mut refused = Vec::new();
+    for clause in programs::definers(sql) {
+        refused.extend(
+            load(&definers::probe(clause))?.stderr_tail.contains(definers::REFUSED).then_some(clause),
+        );
     }
-    Ok(text.lines().filter(|line| !line.contains(") at line 1: ")).map(str::to_owned).collect())
+    let sql = programs::without_definers(sql, |clause| refused.contains(&clause));
+    let finished = load(&sql)?;
+    let remarks = refused.iter().map(|clause| {
+        let clause = String::from_utf8_lossy(clause);
+        format!("{REMARK}the restoring account may not set {clause}, so those views, routines, triggers and events now run with its own rights")
+    });
+    let lines: Vec<String> =
+        finished.stderr_tail.lines().map(|error| programs::named(error, &sql, 2)).chain(remarks).collect();
+    Ok(Finished { stderr_tail: escape::lines(&lines.join("\n")).to_string(), ..finished })
 }
 
 fn report(verdict: io::Result<Verdict>, begun: Instant, interrupt: &Interrupt) -> Finished {

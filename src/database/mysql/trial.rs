@@ -4,11 +4,16 @@
 //! depends on privileges, definers, settings and other databases. So they are first created in the temporary
 //! database, with events disabled.
 
-use crate::database::mysql::compare::{LOADED, Verdict};
+use std::io;
+
+use crate::database::mysql::clients::{Clients, code};
+use crate::database::mysql::compare::Verdict;
+use crate::database::mysql::definers::undroppable;
 use crate::database::mysql::rights::DENIED;
+use crate::database::mysql::staging::LOADED;
 use crate::database::mysql::{literal, programs, quoted};
 use crate::system::action::task::Cause;
-use crate::system::action::through::{Scope, Trial};
+use crate::system::action::through::{Scope, Staging, Trial};
 
 const ERRORS_MAX: usize = 8;
 /// Where the dump begins for the client: after the load's settings, and `USE`.
@@ -16,12 +21,20 @@ const FIRST_LINE: usize = 3;
 /// Begins the rows of our own questions, among whatever else the client prints.
 const MARK: &str = "--lifeboat-has--";
 
-/// `run` gives statements to the client, and returns its rows and errors, one on each line.
-pub fn judge<E>(
-    trial: &Trial,
-    dump: &[u8],
-    run: impl Fn(&[u8]) -> Result<Vec<String>, E>,
-) -> Result<Verdict, E> {
+/// The server's errors for a table, column or function that is missing.
+const ABSENT: [&str; 5] = ["1054", "1146", "1305", "1356", "1449"];
+
+/// The trial within the live database. Its views see the live tables, so what they miss there does not count.
+pub fn judge_within(staging: &Staging, dump: &[u8], clients: Clients<'_>) -> io::Result<Verdict> {
+    let sql = programs::without_definers(&programs::prepared(dump, &staging.scope), |_| true);
+    let said = clients.lines(&programs::on_trial(&sql, staging))?;
+    let real = errors(&said).filter(|error| code(error).is_some_and(|code| !ABSENT.contains(&code)));
+    let real = real.map(|error| programs::named(error, &sql, FIRST_LINE - 1));
+    Ok(verdict(&real.chain(undroppable(clients, &staging.scope, false)?).collect::<Vec<_>>()))
+}
+
+pub fn judge(trial: &Trial, dump: &[u8], clients: Clients<'_>) -> io::Result<Verdict> {
+    let run = |sql: &[u8]| clients.lines(sql);
     let Trial { scope, staged, only_stand_ins } = trial;
     let found = run(questions(trial).as_bytes())?;
     if let Some(error) = errors(&found).next() {
@@ -40,30 +53,19 @@ pub fn judge<E>(
             &Scope { from: from.clone(), to: to.clone(), tables: scope.tables.clone() },
         );
     }
-    // Definers have no rights in the temporary database, so whether we may name them is tried apart.
-    let (mut sql, definers) = programs::without_definers(&sql);
+    // Definers have no rights in the temporary database.
+    let sql = programs::without_definers(&sql, |_| true);
     let create = |sql: &[u8]| run(&[format!("USE {};\n", quoted(own)).as_bytes(), sql].concat());
     if *only_stand_ins {
         return create(&programs::stand_ins(&sql)).map(|_| Ok(()));
-    }
-    for definer in definers {
-        sql.extend(
-            [
-                b"\nCREATE OR REPLACE ",
-                definer,
-                format!(" VIEW {} AS SELECT 1;\n", programs::PROBE).as_bytes(),
-            ]
-            .concat(),
-        );
     }
     // The server checks the privileges for a move before it looks for the table.
     let [live, new] = [&scope.to, own].map(|database| format!("{}.lifeboat_absent", quoted(database)));
     let (moved, created) =
         (run(format!("RENAME TABLE {live} TO {new}, {new} TO {live};").as_bytes())?, create(&sql)?);
-    let created: Vec<String> =
-        errors(&created).map(|error| programs::named(error, &sql, FIRST_LINE)).collect();
-    let all: Vec<&str> = errors(&moved).filter(|error| is_denial(error)).chain(errors(&created)).collect();
-    Ok(if all.is_empty() { Ok(()) } else { Err((Cause::Flawed, describe(&all))) })
+    let created = errors(&created).map(|error| programs::named(error, &sql, FIRST_LINE));
+    let moved = errors(&moved).filter(|error| is_denial(error)).map(str::to_owned);
+    Ok(verdict(&moved.chain(created).chain(undroppable(clients, scope, true)?).collect::<Vec<_>>()))
 }
 
 /// Asks which temporary databases still have their tables, and whether the live one has anything.
@@ -82,20 +84,16 @@ fn errors(lines: &[String]) -> impl Iterator<Item = &str> {
     lines.iter().map(String::as_str).filter(|line| code(line).is_some())
 }
 
-fn code(line: &str) -> Option<&str> {
-    line.strip_prefix("ERROR ")?.split(' ').next().filter(|code| code.parse::<u32>().is_ok())
-}
-
 fn is_denial(error: &str) -> bool {
     code(error).is_some_and(|code| DENIED.contains(&code))
 }
 
-fn describe(errors: &[&str]) -> String {
+fn verdict(errors: &[String]) -> Verdict {
     let mut lines = vec!["the server refuses a part of the dump, which replacing the database would lose:"];
-    lines.extend(errors.iter().take(ERRORS_MAX));
+    lines.extend(errors.iter().take(ERRORS_MAX).map(String::as_str));
     lines.extend((errors.len() > ERRORS_MAX).then_some("and more errors"));
     if errors.iter().any(|error| is_denial(error)) {
         lines.push("load it as an account that has these privileges: --to USER@SERVER");
     }
-    lines.join("\n")
+    if errors.is_empty() { Ok(()) } else { Err((Cause::Flawed, lines.join("\n"))) }
 }

@@ -75,7 +75,7 @@ impl Source {
 
 /// Strips the `IDENTIFIED` clauses from grants, because they would change existing logins. New users already
 /// get their credentials from `CREATE USER`.
-fn without_logins(text: &str) -> String {
+pub(super) fn without_logins(text: &str) -> String {
     let mut all = String::with_capacity(text.len());
     for line in text.lines() {
         // Names are quoted, so nothing after the last backtick is part of a name.

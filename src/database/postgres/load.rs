@@ -23,7 +23,7 @@ use crate::database::postgres::roles::literal;
 use crate::database::restore::{Restore, RestoreError, Stages, wrong};
 use crate::repo::snapshot::attachment::AttachedFile;
 use crate::system::action::task::{STATUSES, Task};
-use crate::system::action::{Action, Check, CommandLine, Fallback};
+use crate::system::action::{Action, Check, CommandLine, Fallback, Stdout};
 use crate::system::script::script;
 
 /// The maintenance database, which always exists and is used for connecting.
@@ -39,12 +39,15 @@ const DROP: &str = include_str!("load/drop.sh");
 const LOAD: &str = include_str!("load/load.sh");
 const FILL: &str = include_str!("load/fill.sh");
 const TABLES: &str = include_str!("load/tables.sh");
+const ROWS: &str = include_str!("load/rows.sh");
 const OBJECTS: &str = include_str!("load/objects.sh");
 const PLACE: &str = include_str!("load/place.sh");
+const ADOPT: &str = include_str!("load/adopt.sh");
+const JOBS: &str = include_str!("load/jobs.sh");
 const WAY: &str = include_str!("load/way.sh");
 /// What a script needs to load directly, if that is the way.
-const DIRECT: [&str; 5] =
-    [WAY, MAKE_ROLES, DESCRIBE, include_str!("load/empty.sh"), include_str!("load/direct.sh")];
+const DIRECT: [&str; 6] =
+    [WAY, MAKE_ROLES, ADOPT, DESCRIBE, include_str!("load/empty.sh"), include_str!("load/direct.sh")];
 
 /// Fails if any of the databases that its arguments name is taken.
 const NONE_EXISTS: &str = script!("load/none_exists.sh");
@@ -142,13 +145,14 @@ impl Restore<'_> {
     fn with_way(&self, stage: &Stages, command: CommandLine) -> CommandLine {
         let target = self.target;
         let occupant = match (target.resumes, target.replace) {
+            // Single tables are tried in a database of their own, if there can be one.
+            _ if !target.tables.is_empty() => "replace",
             (true, _) => "keep",
             (_, true) => "replace",
             _ => "refuse",
         };
-        let may_be_direct = target.tables.is_empty() && self.compares_rows();
         command
-            .variable("FINAL", if may_be_direct { &stage.name } else { "" })
+            .variable("FINAL", if self.compares_rows() { &stage.name } else { "" })
             .variable("STAGED", &stage.loaded)
             .variable("OCCUPANT", occupant)
             // The subscriptions of a copy would name the slots of the original, and drop them when it is dropped.
@@ -157,8 +161,7 @@ impl Restore<'_> {
 
     /// The same, after `archive.sh`, with the dump `file` on standard input and the chosen tables last.
     fn on_dump(&self, file: &AttachedFile, parts: &[&str], words: &[&str]) -> CommandLine {
-        let writer = major(self.attachment.tool.as_deref()).unwrap_or(0).to_string();
-        let home = self.attachment.details.get("bin_dir").map_or("", String::as_str);
+        let (writer, home) = self.writer();
         let (mut script, mut all) = (vec![ARCHIVE], vec![writer.as_str(), home]);
         script.extend((!self.target.tables.is_empty()).then_some(CHOOSE));
         script.extend(parts);
@@ -185,7 +188,8 @@ impl Restore<'_> {
             let each = files.iter().zip(stages);
             commands.extend(each.map(|(file, stage)| self.postgres_tables("look", file, stage, "")));
         } else if !self.target.replace && !self.target.resumes && !stages.is_empty() {
-            let names: Vec<&str> = stages.iter().map(|stage| stage.name.as_str()).collect();
+            let names = stages.iter().map(|stage| stage.name.as_str());
+            let names: Vec<&str> = [flag(self.compares_rows())].into_iter().chain(names).collect();
             commands.push(self.on_server(&[WAY, NONE_EXISTS], &names));
         }
         self.action(Task::Begin, "inspect the server".into(), &[], commands)
@@ -196,7 +200,10 @@ impl Restore<'_> {
         if is_common(name) {
             self.psql(name).reads(has_objects())
         } else {
-            self.on_server(&[WAY, "! is_taken \"$1\" || echo 1"], &[name])
+            self.on_server(
+                &[WAY, r#"if is_taken "$1" || { [ -n "$there" ] && ! cannot_swap "$1"; }; then echo 1; fi"#],
+                &[name],
+            )
         }
     }
 
@@ -211,19 +218,43 @@ impl Restore<'_> {
 
     fn postgres_load(&self, file: &AttachedFile, stage: &Stages) -> Action {
         let target = self.target;
-        let kib = file.bytes.div_ceil(1 << 10).to_string();
-        let jobs = target.jobs.map(|jobs| jobs.to_string()).unwrap_or_default();
+        let (is_shared, jobs) = (self.is_shared(file), self.jobs());
         let query = format!("SELECT least(count(*), 1) FROM {};\n", one_of(&self.loaded_as(stage)));
         let check = Check::Prints { command: self.in_lobby(query), text: "1".into() };
         let title = format!("load {}", self.subject(stage));
         let action = self.action(Task::Load(stage.source.clone()), title, &[Task::Begin], Vec::new());
         self.creating(Action { check: Some(check), ..action }, |spaces| {
             let pass = |pass: &str| {
-                let words = [pass, &stage.prefix, &stage.loading, &target.snapshot, &kib, &jobs, spaces];
-                self.with_way(stage, self.on_dump(file, &[WAY, MAKE_ROLES, DESCRIBE, DROP, LOAD], &words))
+                let words =
+                    [pass, &stage.prefix, &stage.loading, &target.snapshot, flag(is_shared), &jobs, spaces];
+                self.with_way(
+                    stage,
+                    self.on_dump(file, &[WAY, MAKE_ROLES, ADOPT, JOBS, DESCRIBE, DROP, LOAD], &words),
+                )
             };
-            vec![pass("first"), pass("second")]
+            if !is_shared {
+                return vec![pass("first"), pass("second")];
+            }
+            let first = CommandLine { stdout: Stdout::SharedRows, ..pass("first") };
+            vec![first, self.worker(&stage.loading), pass("rest"), pass("second")]
         })
+    }
+
+    /// The number of connections that the user has asked for, if any.
+    fn jobs(&self) -> String {
+        self.target.jobs.map(|jobs| jobs.to_string()).unwrap_or_default()
+    }
+
+    /// One of the connections that share the work on `database`. It uses the programs that can read the dump.
+    fn worker(&self, database: &str) -> CommandLine {
+        let (writer, home) = self.writer();
+        self.on_server(&[ARCHIVE, "sql \"$1\""], &[&writer, home, database])
+    }
+
+    /// The major version of the `pg_dump` that wrote the dump, and its directory.
+    fn writer(&self) -> (String, &str) {
+        let home = self.attachment.details.get("bin_dir").map_or("", String::as_str);
+        (major(self.attachment.tool.as_deref()).unwrap_or(0).to_string(), home)
     }
 
     /// What is restored, for titles.
@@ -247,10 +278,12 @@ impl Restore<'_> {
     }
 
     fn postgres_tables(&self, mode: &str, file: &AttachedFile, stage: &Stages, spaces: &str) -> CommandLine {
+        self.on_dump(file, &[ROWS, TABLES], &self.table_words(mode, stage, spaces))
+    }
+
+    fn table_words<'w>(&self, mode: &'w str, stage: &'w Stages, spaces: &'w str) -> [&'w str; 6] {
         let target = self.target;
-        let creates = flag(target.rename.is_some());
-        let words = [mode, &stage.name, creates, flag(target.replace), flag(target.accept), spaces];
-        self.on_dump(file, &[TABLES], &words)
+        [mode, &stage.name, flag(target.rename.is_some()), flag(target.replace), flag(target.accept), spaces]
     }
 
     fn postgres_place(&self, file: &AttachedFile, stage: &Stages) -> Action {

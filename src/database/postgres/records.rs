@@ -105,7 +105,9 @@ pub(super) fn is_whole(options: &[String]) -> bool {
 pub fn contents_query(again: bool, with_sequences: bool) -> String {
     let lines: Vec<&str> =
         include_str!("contents.sql").lines().filter(|line| !line.starts_with("--")).collect();
-    format!("\\set again {again}\n\\set sequences {with_sequences}\n{}\n", lines.join("\n"))
+    // Scripts that want less replace the first line.
+    let all = "\\set parts 1 \\set part 0 \\set chosen true \\set whole true";
+    format!("{all}\n\\set again {again}\n\\set sequences {with_sequences}\n{}\n", lines.join("\n"))
 }
 
 /// Locks the tables, so that no TRUNCATE comes between the two readings; false if that would mean waiting.

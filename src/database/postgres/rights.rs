@@ -33,7 +33,7 @@ impl Source {
         match lacking.filter(|lacking| !lacking.is_empty()) {
             Some(lacking) => ContributeError(format!(
                 "{error}\nin {database}, {}\nsince version 14, GRANT pg_read_all_data gives USAGE and SELECT on all \
-                 schemas, tables and sequences",
+                 schemas, tables and sequences; `options = [\"--enable-row-security\"]` dumps the rows that the role sees",
                 lacking.replace('\n', "; ")
             )),
             None => error,

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use crate::base::error_kind::chain;
+use crate::base::ids::SnapshotId;
 use crate::browse::reading::Reading;
 use crate::database::restore::Target;
 use crate::database::throwaway::Throwaway;
@@ -15,6 +16,7 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::choose::SnapshotList;
 use crate::repo::snapshot::engine::Engine;
+use crate::repo::wal::base::known_fault;
 use crate::repo::wal::error::WalError;
 use crate::repo::wal::locate::Stop;
 use crate::repo::wal::target::Target as Moment;
@@ -73,11 +75,12 @@ pub fn aim(
     let Some(at) = &component.at else { return Ok(target) };
     let moment = Moment::parse(at, context.now).map_err(|why| own.fault(format!("`at`: {why}")))?;
     let stop = stop(context, snapshot, dump, Wanted { target: moment, timeline: component.timeline });
-    let stop = stop.map_err(|error| match error {
+    let (base, stop) = stop.map_err(|error| match error {
         WalError::Interrupted => PlanError::Interrupted,
         error => own.fault(chain(&error)),
     })?;
     target.cluster.stop = Some(stop);
+    target.cluster.snapshot = (base != snapshot.id).then(|| base.to_string());
     Ok(target)
 }
 
@@ -86,17 +89,24 @@ fn stop(
     snapshot: &Snapshot,
     dump: &Attachment,
     wanted: Wanted,
-) -> Result<Stop, WalError> {
+) -> Result<(SnapshotId, Stop), WalError> {
     let reading = Reading { monitor: context.monitor, ..reading(context.indexed, context.interrupt) };
-    let bases = [base_of(snapshot, dump)?];
+    let (named, repository) = (base_of(snapshot, dump)?, context.indexed.repository());
     // Nobody has chosen the snapshot of a rescue.
-    if context.file.is_compared && wanted.target == Moment::Latest {
-        let repository = context.indexed.repository();
-        let all = SnapshotList::read(repository.client(), repository.keyring());
-        all.iter()
-            .try_for_each(|all| expect_newest_cluster(&reading, &earlier(all, &bases[0]), &bases[0]))?;
+    let all = context
+        .file
+        .is_compared
+        .then(|| SnapshotList::read(repository.client(), repository.keyring()).ok())
+        .flatten();
+    let mut bases = all.as_ref().map(|all| earlier(all, &named)).unwrap_or_default();
+    if wanted.target == Moment::Latest {
+        expect_newest_cluster(&reading, &bases, &named)?;
     }
-    let find = |wanted: &Wanted| settle(&reading, context.safeguards, &bases, wanted).map(|(_, stop)| stop);
+    bases.retain(|base| base.system == named.system && known_fault(dump).is_some());
+    bases.push(named);
+    let find = |wanted: &Wanted| {
+        settle(&reading, context.safeguards, &bases, wanted).map(|(base, stop)| (base.snapshot.id, stop))
+    };
     match find(&wanted) {
         // A rescue takes the newest that there is before its time.
         Err(WalError::Beyond(_)) if context.file.is_compared => {

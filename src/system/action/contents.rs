@@ -48,8 +48,12 @@ impl Sum {
     pub fn add(&mut self, row: &[u8]) {
         let mut first = [0; 16];
         first.copy_from_slice(&blake3::hash(row).as_bytes()[..16]);
-        self.rows += 1;
-        self.sum = self.sum.wrapping_add(u128::from_le_bytes(first));
+        self.absorb(Sum { rows: 1, sum: u128::from_le_bytes(first) });
+    }
+
+    fn absorb(&mut self, other: Sum) {
+        self.rows += other.rows;
+        self.sum = self.sum.wrapping_add(other.sum);
     }
 }
 
@@ -95,6 +99,13 @@ struct Difference {
 impl Contents {
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
+    }
+
+    /// Adds what another connection has read.
+    pub fn absorb(&mut self, part: Contents) {
+        part.tables.into_iter().for_each(|(name, sum)| self.tables.entry(name).or_default().absorb(sum));
+        part.large_objects.into_iter().for_each(|sum| self.large_objects.get_or_insert_default().absorb(sum));
+        self.sequences.extend(part.sequences);
     }
 
     /// The parts of `self` that are not the same in `found`. What only `found` has is no difference: a
@@ -164,6 +175,11 @@ impl Comparison {
             Some(open) => open.retain(|part, _| missed.contains_key(part)),
             None => self.open = Some(missed),
         }
+    }
+
+    /// Whether `loaded` alone would pass.
+    pub fn is_met_by(&self, loaded: &Contents) -> bool {
+        self.expected.missed_in(loaded).is_empty()
     }
 
     /// Fails with the differences, one a line.

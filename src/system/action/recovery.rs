@@ -12,6 +12,9 @@ use crate::repo::wal::stream::Stretch;
 pub struct Recovery {
     /// The base backup's name in the snapshot.
     pub dump: String,
+    /// The id of an earlier snapshot to take it from, because this one's has known faults.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub snapshot: Option<String>,
     /// Its tar, or its directories, in the snapshot.
     pub entries: Vec<String>,
     /// The data directory.
@@ -58,7 +61,7 @@ pub enum Purpose {
 #[serde(rename_all = "kebab-case")]
 pub enum Occupant {
     Refuse,
-    /// Only one without any table, as a package installs it, is set aside.
+    /// Only one without any table, as a package installs it, is set aside. Its server is stopped for that.
     SetAsideUnused,
     SetAside,
     /// Only what differs is written into its files.
@@ -69,6 +72,7 @@ impl Recovery {
     /// What will be done, for those who read a plan.
     pub fn outline(&self) -> Vec<String> {
         let mut lines = vec![format!("restore {} to {}", self.entries.join(", "), self.directory)];
+        lines.extend(self.snapshot.iter().map(|id| format!("take those from the snapshot {id}")));
         lines.extend(self.map.iter().map(|(from, to)| format!("put {from} in {to}")));
         let replay = self.replay.as_ref().map(|replay| &replay.stretch);
         lines.extend(

@@ -6,6 +6,9 @@
 /// Begins a script that reports a [`Cause`], as in `exit "$DIFFERS"`.
 pub const STATUSES: &str = "EXISTS=71 DIFFERS=72 TABLE_ABSENT=73 FLAWED=74 OLD_PROGRAMS=75 NO_EXTENSION=76\n";
 
+/// Begins a line on standard error that the user is to see although the command has succeeded.
+pub const REMARK: &str = "remark: ";
+
 /// The heading of the differences that a comparison has found.
 pub const DIFFERS: &str = "the data differ from the dump:";
 

@@ -42,10 +42,36 @@ pub struct Trial {
     pub only_stand_ins: bool,
 }
 
+/// Where the tables of a database are from their load until they are moved into place.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Staging {
+    pub scope: Scope,
+    /// The temporary database.
+    pub staged: String,
+    /// True for a server that need not have the engines that reach out to other servers.
+    pub is_rehearsal: bool,
+    /// True if there is no such database, and the tables are in the final one under other names.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_within: bool,
+    /// The number of connections; by default one for each CPU.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub jobs: Option<u16>,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Through {
+    /// In plans of earlier releases.
     Tables(Scope),
+    /// The command is a client, which is started for each connection. The same holds for the next three.
+    Load(Staging),
+    /// Tries the programs under other names in the live database.
+    TrialWithin(Staging),
+    /// Renames the loaded tables, and drops the live ones that meet the condition `replaced`.
+    SwapWithin { staging: Staging, replaced: String },
+    /// Without the grants that contain one of these texts.
+    Users { without: Vec<String> },
     /// Views, routines, triggers and events.
     Programs(Scope),
     /// What the views of other databases need of these.
@@ -54,19 +80,22 @@ pub enum Through {
     Trial(Trial),
     /// The grants on single tables.
     Grants(Scope),
-    /// The command is a client, which is asked for the rows in the database `staged`.
-    Comparison {
-        scope: Scope,
-        staged: String,
-        is_rehearsal: bool,
-    },
+    /// The command is a client, which is asked for the loaded rows.
+    Comparison(Staging),
 }
 
 impl Through {
     /// What happens to the dump, for those who read a plan.
     pub fn title(&self) -> &'static str {
         match self {
-            Through::Tables(_) | Through::Programs(_) => "prepared for this load",
+            Through::Load(Staging { is_within: true, .. }) | Through::TrialWithin(_) => {
+                "under temporary names"
+            }
+            Through::SwapWithin { .. } => {
+                "one RENAME TABLE for its tables; DROP TABLE for those that they replace"
+            }
+            Through::Users { .. } => "without the grants on databases that are not restored",
+            Through::Tables(_) | Through::Load(_) | Through::Programs(_) => "prepared for this load",
             Through::StandIns => "only routines, and stand-ins for views",
             Through::Trial(_) => "changed to refer to the temporary databases",
             Through::Grants(_) => "only the grants on the tables",

@@ -82,7 +82,12 @@ fn an_owner_restores(bin: &Path) {
     assert_same_lines(&source, &shop(&pg));
 
     pg.play(SHOP);
-    expect(&restore(&world, &[]), 0, &[]);
+    let host = crate::world::this_machine();
+    expect(
+        &run(&world, &["rescue", &host, "--target", text(&world.path("new")), "--confirm", &host]),
+        0,
+        &[],
+    );
     assert_same_lines(&source, &shop(&pg));
 
     pg.play("\\c shop\nDELETE FROM words;");

@@ -32,7 +32,9 @@ fn a_load_with_errors_is_kept_with_all_its_rows_until_it_is_accepted() {
     server.ask("shop", "TRUNCATE t");
 
     let named = ["small of TABLE public.t was added as NOT VALID", "feed.csv", "--accept", "shop_lifeboat_x"];
-    expect(&server.restore(&world, &bin, &["--replace"]), 1, &named);
+    for jobs in ["1", "2"] {
+        expect(&server.restore(&world, &bin, &["--replace", "--jobs", jobs]), 1, &named);
+    }
     assert_eq!(server.ask("shop", "SELECT count(*) FROM t"), "0", "what was there is untouched");
     let kept = server.databases().replace("shop ", "");
     assert_eq!(server.ask(&kept, "SELECT sum(x) FROM t"), "51");
@@ -110,22 +112,35 @@ fn programs_that_are_too_old_for_a_dump_say_so_and_do_not_call_it_damaged() {
 
 #[test]
 #[ignore = "system"]
-fn a_load_is_parallel_where_there_is_room_and_streams_where_there_is_none() {
+fn a_load_is_parallel_without_room_for_the_dump() {
     let world = World::new();
     let Some(server) = bank(&world).filter(|_| crate::skip::can_mount()) else { return };
     server.ask("shop", "CREATE TABLE large AS SELECT md5(i::text) FROM generate_series(1, 30000) i");
     server.be_source(&world, &server.bin, "databases = ['shop']");
     expect(&run(&world, &["backup", "db"]), 0, &[]);
-    altered(&world, &server.bin, "pg_restore", r#"echo "$*" >> "$0.log"; exec "$real" "$@""#);
-    let script = r#"set -x; mkdir room; mount -t tmpfs -o size=512k none room; log=altered-pg_restore/pg_restore.log
-        load="$1 database restore latest main --jobs 2 --bin-dir altered-pg_restore --as"
-        TMPDIR=$PWD/room $load streamed; [ "$(grep -e --dbname $log | grep -vc -e --jobs)" = 1 ]
-        rm $log; mount -o remount,size=20m room
-        TMPDIR=$PWD/room $load parallel; [ "$(grep -e --dbname $log | grep -vc -e --jobs)" = 0 ]
-        grep -e --jobs=2 $log; [ -z "$(ls -A room)" ]"#;
+    let logged = r#"case "$*" in *" -c "*) exec "$real" "$@" ;; esac; tee "$0.$$.log" | "$real" "$@""#;
+    altered(&world, &server.bin, "psql", logged);
+    let script = r#"set -ex; mkdir room; mount -t tmpfs -o size=512k none room
+        TMPDIR=$PWD/room $1 database restore latest main --jobs 3 --bin-dir altered-psql --as copy
+        [ "$(grep -l synchronous_commit altered-psql/*.log | wc -l)" = 3 ]
+        [ "$(grep -l 'set parts 3' altered-psql/*.log | wc -l)" = 3 ]
+        [ -z "$(grep -l 'set parts 1' altered-psql/*.log; ls -A room)" ]"#;
     crate::restoring::in_namespace(&world, script);
-    for name in ["streamed", "parallel"] {
-        assert_eq!(server.ask(name, "SELECT count(*) FROM large"), "30000");
+    assert_eq!(server.printed(&server.bin, "copy", &[]), server.printed(&server.bin, "shop", &[]));
+
+    // The backup's checksums stand for the dump here, but have no sequences.
+    for (change, named) in [
+        ("DELETE FROM large WHERE md5 < '01'", "public.large"),
+        ("SELECT setval('account_id_seq', 1)", "account_id_seq"),
+    ] {
+        let script =
+            format!(r#"case "$*" in *ANALYZE*) set -- "$@" -c "{change}" ;; esac; exec "$real" "$@""#);
+        let bin = altered(&world, &server.bin, "psql", &script);
+        expect(
+            &server.restore(&world, &bin, &["--as", named, "--jobs", "2"]),
+            1,
+            &["differ from the dump", named],
+        );
     }
 }
 

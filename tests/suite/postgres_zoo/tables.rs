@@ -100,18 +100,12 @@ fn replacing_a_table_drops_nothing_that_the_dump_lacks() {
     expect(&restore(), 1, &named);
     assert_same_lines(&before, &now());
 
-    ask(
-        "ALTER TABLE log DETACH PARTITION log_3; ALTER TABLE sales.orders DROP note; DROP INDEX sales.by_net;
-         DROP POLICY large ON sales.orders; REVOKE DELETE ON log_1 FROM app;
-         ALTER TABLE log_3 ALTER day SET DEFAULT nextval('sales.orders_number_seq')",
-    );
-    let refused = restore();
-    expect(&refused, 1, &["public.log_3 depends on sequence sales.orders_number_seq", "DROP DEFAULT"]);
-    assert!(!refused.stderr.contains("CASCADE"), "{}", refused.stderr);
-
-    ask("ALTER TABLE log_3 ALTER day DROP DEFAULT");
+    ask("ALTER TABLE log DETACH PARTITION log_3; ALTER TABLE sales.orders DROP note;
+         ALTER TABLE log_3 ALTER day SET DEFAULT nextval('sales.orders_number_seq'); SELECT nextval('sales.orders_number_seq');
+         CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+         CREATE TRIGGER skip BEFORE INSERT ON log FOR EACH ROW EXECUTE FUNCTION skip()");
     let before = now();
-    ask("DELETE FROM log");
-    expect(&restore(), 0, &[]);
+    ask("DELETE FROM log; UPDATE sales.orders SET net = 1");
+    expect(&restore(), 0, &["only the rows"]);
     assert_same_lines(&before, &now());
 }

@@ -25,10 +25,26 @@ impl Zoo {
         self.ask("DROP USER app@localhost");
     }
 
+    pub(super) fn an_account_without_temporary_databases_loads_it(&self) {
+        // The global privileges keep the definers, and so the state.
+        self.ask("CREATE USER own@localhost; GRANT SUPER /*!80016 , SYSTEM_USER */ /*!80200 , SET_ANY_DEFINER */ ON *.* TO own@localhost");
+        self.ask(
+            &["plain", "later", "exact"]
+                .map(|name| format!("GRANT ALL ON {name}.* TO own@localhost;"))
+                .concat(),
+        );
+        self.back_up("globals = false", 0);
+        let saved = self.state();
+        self.ask("DROP DATABASE later; DELETE FROM plain.numbers; DROP TABLE plain.nothing; CREATE VIEW plain.nothing AS SELECT 1 AS a");
+        self.restore(&["--replace", "--to", &self.address("own")], 0);
+        self.ask("DROP USER own@localhost");
+        self.assert_state(&saved);
+    }
+
     pub(super) fn a_replacement_that_cannot_be_whole_changes_nothing(&self) {
         self.ask(
             "CREATE USER admin@localhost; GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, REFERENCES, INDEX, ALTER,
-                LOCK TABLES, EXECUTE, CREATE VIEW, SHOW VIEW, CREATE ROUTINE, ALTER ROUTINE, EVENT, TRIGGER
+                LOCK TABLES, EXECUTE, SHOW VIEW, CREATE ROUTINE, ALTER ROUTINE, EVENT
                 ON *.* TO admin@localhost",
         );
         self.back_up("globals = false", 0);
@@ -39,7 +55,7 @@ impl Zoo {
         for part in [&["--only", "plain", "--table", "orders"][..], &["--only", "later"]] {
             let said = self.restore(&[part, &["--replace", "--to", &admin]].concat(), 1);
             assert!(said.contains("on trial") && said.contains("privilege"), "{said}");
-            let name = if part.len() > 2 { ", trigger " } else { "routines with DEFINER=`root`" };
+            let name = if part.len() > 2 { ", trigger " } else { ", view across" };
             assert!(said.contains(name), "{said}");
             let staged = self.ask("SHOW DATABASES LIKE '%lifeboat%'");
             self.ask(&format!("DROP DATABASE {staged}"));

@@ -26,6 +26,7 @@ use crate::repo::wal::log::is_stored;
 use crate::repo::wal::name::Lsn;
 use crate::repo::wal::target::Target as Moment;
 use crate::repo::wal::target::exact;
+use crate::setup::standby;
 use crate::sys::clock::SystemClock;
 use crate::sys::file::absolute;
 use crate::text::escape;
@@ -215,6 +216,7 @@ impl MomentArgs {
             |(place, dir): &(String, String)| (place.clone(), absolute(dir).to_string_lossy().into_owned());
         let cluster = ClusterRequest {
             stop,
+            snapshot: None,
             succeeds_original: is_same_place && own_hosts(context)?.contains(&snapshot.host),
             is_standby: self.standby,
             is_delta: self.delta,
@@ -223,6 +225,29 @@ impl MomentArgs {
         };
         Ok(Target { path, cluster, ..target })
     }
+}
+
+/// Lets a standby that follows an archived log fetch from it, unless the user has said how.
+pub fn connect_standby(target: &Target, dump: &Attachment, reading: &Reading<'_>, context: &Context) {
+    let request = &target.cluster;
+    let is_said = request.settings.keys().any(|name| name.eq_ignore_ascii_case("restore_command"));
+    let Some(data) =
+        target.path.as_ref().filter(|_| request.is_standby && request.stop.is_some() && !is_said)
+    else {
+        return;
+    };
+    let installed = if dump.details.contains_key("container") {
+        Err(Failure::usage("it runs in a container"))
+    } else {
+        standby::install(Path::new(data), reading.repository.repository(), context)
+    };
+    let without = |failure: Failure| {
+        format!(
+            "it gets no restore_command, so its primary must keep all WAL that it needs: {}",
+            failure.message()
+        )
+    };
+    context.output.warning(&escape::lines(&installed.unwrap_or_else(without)));
 }
 
 /// Says what is left to do after the base backup `dump` was restored.

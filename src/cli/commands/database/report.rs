@@ -13,7 +13,7 @@ use crate::database::manifest::Manifest;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::system::action::task::Task;
-use crate::system::action::{Action, Operation};
+use crate::system::action::{Action, CommandLine, Operation};
 use crate::text::escape;
 use crate::text::format;
 
@@ -47,7 +47,13 @@ pub struct ActionRow<'a> {
 pub fn row_of<'a>(action: &'a Action, snapshot: &str) -> ActionRow<'a> {
     let commands = match &action.operation {
         Operation::Run { commands } => {
-            commands.iter().map(|command| command.display_with(snapshot)).collect()
+            let shown = |command: &CommandLine| command.display_with(snapshot);
+            let other = action.other_way.iter().flat_map(|way| {
+                [format!("# instead, if {}:", way.condition)]
+                    .into_iter()
+                    .chain(way.commands.iter().map(shown))
+            });
+            commands.iter().map(shown).chain(other).collect()
         }
         Operation::Recover(recovery) => recovery.outline(),
         _ => Vec::new(),

@@ -9,6 +9,7 @@ use crate::app::choosing::{self, FilterArgs};
 use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::app::guarding::{self, TrustedArg};
+use crate::app::passwords;
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Interrupt;
 use crate::base::role::Role;
@@ -22,8 +23,8 @@ use crate::cli::commands::database::{available, databases_of};
 use crate::database::manifest::{self, Manifest};
 use crate::database::restore::Target;
 use crate::database::{caveats, engines, load};
-use crate::job::databases;
-use crate::plan::load::{Inherited, Loaded, Loader};
+use crate::plan::load::{Loaded, Loader};
+use crate::plan::surroundings::Inherited;
 use crate::recovery::server;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
@@ -116,7 +117,7 @@ pub struct RestoreArgs {
     #[arg(long)]
     pub accept: bool,
 
-    /// The number of connections that load a PostgreSQL database [default: one for each CPU, at most 8]
+    /// The number of connections that load and compare a database [default: one for each CPU, at most 8]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
     pub jobs: Option<u16>,
 
@@ -212,8 +213,19 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
         if args.rename.is_some() && !args.tables.is_empty() {
             context.output.note("a new database gets foreign keys only between the tables that are named");
         }
-        let inherited = args.surroundings(attachment, context)?;
-        let loading = Loading { loader: &loader, interrupt: reading.interrupt, attachment, inherited };
+        let inherited = args.surroundings(attachment)?;
+        let warn = || {
+            context
+                .output
+                .note(&format!("if this is cut off from here on, complete it with: {}", args.repeated(&id)))
+        };
+        let loading = Loading {
+            loader: &loader,
+            interrupt: reading.interrupt,
+            attachment,
+            inherited,
+            before_first_change: &warn,
+        };
         let mut failures = loading.execute(&actions, &mut rows);
         // Start a server only if the first action found none; a later failure means that the server died.
         if let Some(why) = rows.first().and_then(|first| first.failed.as_deref())
@@ -227,6 +239,7 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
             opened.finish();
         }
         let failures = failures?;
+        moment::connect_standby(&target, attachment, &reading, context);
         failures.iter().for_each(|failure| context.output.warn(failure.with_its_hint().trim_end()));
         let accepted: Vec<&String> = rows.iter().filter_map(|row| row.accepted.as_ref()).collect();
         for errors in &accepted {
@@ -293,6 +306,8 @@ struct Loading<'a> {
     interrupt: &'a Interrupt,
     attachment: &'a Attachment,
     inherited: Inherited,
+    /// Called if a load cannot be put in place at one stroke. A killed program could say nothing afterwards.
+    before_first_change: &'a dyn Fn(),
 }
 
 impl Loading<'_> {
@@ -301,9 +316,14 @@ impl Loading<'_> {
     fn execute(&self, actions: &[Action], rows: &mut [ActionRow<'_>]) -> Result<Vec<Failure>, Failure> {
         let mut failures = Vec::new();
         let mut done: BTreeSet<&str> = BTreeSet::new();
+        let half_loaded = self.attachment.engine().and_then(|engine| engines::facts(engine).half_loaded);
+        let mut warning = half_loaded.map(|_| self.before_first_change);
         for (action, rows) in actions.iter().zip(rows) {
             if !action.needs.iter().all(|need| done.contains(need.as_str())) {
                 continue;
+            }
+            if let Some(warn) = warning.take_if(|_| matches!(action.task(), Some(Task::Place(_)))) {
+                warn();
             }
             let begun = Instant::now();
             let instead = action.instead(|id| !done.contains(id));
@@ -375,8 +395,25 @@ impl RestoreArgs {
         }
     }
 
-    fn surroundings(&self, attachment: &Attachment, context: &Context) -> Result<Inherited, Failure> {
-        let password = databases::password(&DatabaseSettings {
+    /// This command line, with the snapshot `id`: a backup may have made a newer one by then.
+    fn repeated(&self, id: &str) -> String {
+        let mut words: Vec<String> = environment::typed_words().collect();
+        if let Some(at) =
+            words.windows(2).position(|pair| pair[0] == "restore" && Some(&pair[1]) == self.snapshot.as_ref())
+        {
+            let replaced = usize::from(parse_snapshot(&words[at + 1]).is_ok());
+            words.splice(at + 1..at + 1 + replaced, [id.to_owned()]);
+        }
+        // A command that prints a password may well contain it.
+        let shown = |word: &String| match &self.password_command {
+            Some(command) => escape::shell(&word.replace(command, "COMMAND")).to_string(),
+            None => escape::shell(word).to_string(),
+        };
+        words.iter().map(shown).collect::<Vec<_>>().join(" ")
+    }
+
+    fn surroundings(&self, attachment: &Attachment) -> Result<Inherited, Failure> {
+        let password = passwords::password(&DatabaseSettings {
             name: attachment.name.clone(),
             engine: attachment.engine.clone().unwrap_or_default(),
             password_file: self.password_file.clone(),
@@ -384,13 +421,6 @@ impl RestoreArgs {
             password_command: self.password_command.clone(),
             ..DatabaseSettings::default()
         })?;
-        let variable = attachment.engine().and_then(|engine| engines::facts(engine).password_variable);
-        let is_as_job = variable.and_then(environment::named).is_none()
-            && self.to.is_none()
-            && self.container.is_none()
-            && self.credentials_file.is_none();
-        let jobs = context.settings()?.job.values().flat_map(|job| &job.database);
-        let password = password.or_else(|| databases::password_for(attachment, jobs.filter(|_| is_as_job)));
         Ok(Inherited::new(attachment.engine(), password))
     }
 }

@@ -16,6 +16,8 @@ use crate::repo::wal::authors::Reader;
 use crate::repo::wal::fetch::{Spool, fetch};
 use crate::repo::wal::local::system_of;
 use crate::repo::wal::name::File;
+use crate::repo::wal::push::Configured;
+use crate::setup::archiver;
 use crate::sys::file::absolute;
 
 /// The status that makes the server give up.
@@ -46,6 +48,10 @@ pub struct Args {
     #[arg(long, value_name = "ID")]
     pub system: Option<u64>,
 
+    /// Use the key that `database restore --standby` has written to this file
+    #[arg(long, value_name = "FILE")]
+    pub key: Option<PathBuf>,
+
     #[command(flatten)]
     pub trust: TrustedArg,
 }
@@ -72,7 +78,10 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         return Ok(Outcome::Done);
     }
     args.trust.apply(context);
-    let repository = opening::repository(context, None, Role::Restorer)?;
+    let repository = match &args.key {
+        Some(file) => archiver::unlocked(file, Configured::ByStore, &context.repository(None)?, context)?,
+        None => opening::repository(context, None, Role::Restorer)?,
+    };
     let reader = Reader::open(&repository, None, context.trusts_removed_keys.get())?;
     let is_there = fetch(&reader, system, &args.name, &args.path, spool.as_ref())?;
     Ok(if is_there { Outcome::Done } else { Outcome::Told(ErrorKind::Failed) })

@@ -8,13 +8,16 @@ use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::app::{opening, replicas};
 use crate::base::role::Role;
+use crate::database::cluster::backlog;
 use crate::repo::open::Repository;
 use crate::repo::wal::PREFIX;
 use crate::repo::wal::known::Pushed;
 use crate::repo::wal::push::{self, Configured, Receipts};
+use crate::settings::values::parse_size;
 use crate::setup::archiver;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::text::escape;
 
 /// Store a WAL file: PostgreSQL's archive_command
 ///
@@ -42,6 +45,10 @@ pub struct Args {
     #[arg(long)]
     pub alone: bool,
 
+    /// Give the file up, with exit status 0, if so much WAL waits behind it; that leaves a gap
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    pub waiting_limit: Option<u64>,
+
     /// Only test whether this account and key can store the WAL
     #[arg(long, conflicts_with = "path")]
     pub check: bool,
@@ -52,6 +59,11 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let receipts = Receipts::new(&context.cache_dir()?, &choice.url);
     let pushed = match &args.path {
         Some(path) if receipts.take(path) => Pushed::default(),
+        Some(path) if args.waiting_limit.is_some_and(|limit| backlog::drops(path, limit)) => {
+            let what = "is NOT archived, because too much WAL waits; nothing after it can be recovered until the next backup";
+            context.output.warning(&format!("{} {what}", escape::path(path)));
+            Pushed::default()
+        }
         path => {
             // Replicas have to agree on the config before they are used.
             let may_defer = path.is_some() && args.key.is_some() && choice.replicas.is_empty();

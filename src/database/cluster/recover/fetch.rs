@@ -11,10 +11,10 @@ use crate::base::error_kind::ErrorKind;
 use crate::browse::cat::cat;
 use crate::browse::path::SnapPath;
 use crate::browse::pipe::with_contents;
-use crate::database::cluster::recover::Supply;
 use crate::database::cluster::recover::place::{exists, is_mount_point, names, relink, remove};
 use crate::database::cluster::recover::server::Server;
-use crate::database::cluster::recover::site::{Home, LOG, Site, UNFINISHED};
+use crate::database::cluster::recover::site::{AUTO, Home, LOG, Site, UNFINISHED};
+use crate::database::cluster::recover::{Supply, former};
 use crate::database::cluster::{CONFIGURATION, TAR, archiver, configuration};
 use crate::database::error::{LoadError, cannot};
 use crate::database::manifest::layout::{DATA, Layout, TABLESPACES, UNSAVED};
@@ -31,7 +31,6 @@ use crate::sys::owner::Owner;
 use crate::sys::process;
 use crate::system::action::recovery::Purpose;
 
-pub const AUTO: &str = "postgresql.auto.conf";
 /// The first version whose tar has a manifest.
 const MANIFEST_SINCE: u32 = 13;
 
@@ -203,6 +202,7 @@ fn restore_all(site: &Site<'_>, supply: &Supply<'_>) -> Result<(Vec<u8>, Option<
     let inner = inner.map(|dir| literal_pattern(dir.join(&site.layout.version_directory)));
     let mut spared: Vec<String> = scratch.iter().cloned().chain(inner).chain([format!("/{AUTO}")]).collect();
     spared.extend(site.log.iter().map(|_| format!("/{LOG}")));
+    spared.extend(former::logs(site).iter().filter(|_| site.is_delta()).map(literal_pattern));
     // An interrupted delta still knows its tablespaces by these.
     spared.extend(site.homes.keys().map(|oid| format!("/pg_tblspc/{oid}")));
     let has_archiver = site.data.stage.join(archiver::DIRECTORY).join(archiver::KEY).is_file();

@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 
 use crate::database::cluster::configuration::{self, Configuration, Reader, names_place};
 use crate::database::cluster::recover::Supply;
-use crate::database::cluster::recover::fetch::{AUTO, Fetched, write};
+use crate::database::cluster::recover::fetch::{Fetched, write};
 use crate::database::cluster::recover::place::{exists, make_private, make_way, names, remove, with_suffix};
 use crate::database::cluster::recover::replay::{ORIGINS, Replayed, origins_setting};
-use crate::database::cluster::recover::site::Site;
+use crate::database::cluster::recover::site::{AUTO, Site};
 use crate::database::error::{LoadError, cannot};
 use crate::database::manifest::layout::{ConfigurationPaths, joined};
 use crate::repo::wal::name::File;

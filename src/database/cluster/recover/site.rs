@@ -16,6 +16,7 @@ use crate::sys::owner::Owner;
 use crate::system::action::recovery::{Occupant, Recovery};
 use crate::text::escape::path as shown;
 
+pub const AUTO: &str = "postgresql.auto.conf";
 pub const LOG: &str = "pg_wal";
 /// In `postgresql.auto.conf` of a cluster that is not finished.
 pub const UNFINISHED: &str = "lifeboat-has-not-finished-this-recovery";

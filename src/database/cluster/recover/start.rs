@@ -10,12 +10,11 @@ use std::path::Path;
 
 use crate::database::cluster::configuration::{self, names_place};
 use crate::database::cluster::recover::Recovered;
-use crate::database::cluster::recover::fetch::AUTO;
 use crate::database::cluster::recover::place::remove;
 use crate::database::cluster::recover::replay::secluded;
 use crate::database::cluster::recover::server::{NOT_ARCHIVED, Server};
 use crate::database::cluster::recover::settings::Settled;
-use crate::database::cluster::recover::site::Site;
+use crate::database::cluster::recover::site::{AUTO, Site};
 use crate::repo::snapshot::attachment::Attachment;
 use crate::sys::process;
 use crate::sys::quote::printed;

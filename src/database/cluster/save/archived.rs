@@ -15,8 +15,8 @@ use crate::database::cluster::archiver::{self, ADDRESSES, Archiving, DIRECTORY, 
 use crate::database::cluster::configuration::Reader as _;
 use crate::database::cluster::save::{Extent, Saving};
 use crate::database::postgres::session::literal;
-use crate::repo::snapshot::attachment::{Attachment, ContributeError};
-use crate::repo::wal::base::APART;
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Objection};
+use crate::repo::wal::base::{APART, ARCHIVER};
 use crate::repo::wal::name::{Lsn, segment_name};
 
 const LOG: &str = "the archived WAL";
@@ -43,7 +43,7 @@ impl Saving<'_> {
         if !archiving.is_on() {
             faults.push("the server does not archive its WAL with Lifeboat".to_owned());
         } else if is_ours {
-            faults.extend(self.faults_of_files(is_here)?);
+            faults.extend(self.faults_of_files(into, is_here)?);
         }
         if let Some(extent) = extent {
             let mut is_apart = self.is_overtaken(extent)?;
@@ -87,7 +87,11 @@ impl Saving<'_> {
         Ok(end > written.0)
     }
 
-    fn faults_of_files(&mut self, is_here: bool) -> Result<Vec<String>, ContributeError> {
+    fn faults_of_files(
+        &mut self,
+        into: &mut Attachment,
+        is_here: bool,
+    ) -> Result<Vec<String>, ContributeError> {
         if !self.facts.is_superuser {
             return Ok(Vec::new());
         }
@@ -105,7 +109,13 @@ impl Saving<'_> {
                 "the server cannot archive, because it does not find the program {program}"
             )]);
         }
-        let objection = self.sink.objection_to_key(&key).map_err(fault("the archiver's key"))?;
+        let objection = match self.sink.objection_to_key(&key).map_err(fault("the archiver's key"))? {
+            Some(Objection::OtherHost { theirs, .. }) if !is_here => {
+                into.details.insert(ARCHIVER.into(), theirs);
+                None
+            }
+            objection => objection,
+        };
         let stores = self.source.spec.stores.iter().filter(|_| is_here);
         let stores = stores.map(|url| archiver::address(url, &self.layout).unwrap_or_else(|| url.clone()));
         let missing = archiver::missing_store(&String::from_utf8_lossy(&addresses), stores);

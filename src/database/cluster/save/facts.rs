@@ -1,6 +1,6 @@
 //! What a server says of itself before a base backup.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde::Deserialize;
@@ -18,6 +18,7 @@ const QUERY: &str = "SELECT json_build_object('version', current_setting('server
     'page_bytes', database_block_size, 'pages_per_file', blocks_per_segment, \
     'segment_bytes', bytes_per_wal_segment, 'has_checksums', current_setting('data_checksums') = 'on', \
     'has_subscriptions', EXISTS (SELECT FROM pg_subscription WHERE subenabled), \
+    'slots', ARRAY(SELECT slot_name FROM pg_replication_slots WHERE NOT temporary), \
     'tablespaces', (SELECT coalesce(json_agg(json_build_object('oid', oid::bigint, 'name', spcname, \
       'location', pg_tablespace_location(oid))), '[]') FROM pg_tablespace WHERE oid >= 16384), \
     'options', (SELECT coalesce(json_object_agg(name, setting), '{}') FROM pg_settings \
@@ -26,7 +27,7 @@ const QUERY: &str = "SELECT json_build_object('version', current_setting('server
       'config_file', 'hba_file', 'ident_file', 'port', 'listen_addresses', 'unix_socket_directories', \
       'shared_preload_libraries', 'max_replication_slots', 'max_active_replication_origins', \
       'synchronous_standby_names', 'cluster_name', 'ssl', 'ssl_cert_file', 'ssl_key_file', 'ssl_ca_file', 'ssl_crl_file', \
-      'ssl_dh_params_file')))::text \
+      'ssl_dh_params_file', 'log_directory')))::text \
     FROM pg_control_system(), pg_control_init(), pg_roles WHERE rolname = current_user";
 
 #[derive(Debug, Deserialize)]
@@ -45,6 +46,7 @@ pub struct Facts {
     pub segment_bytes: u64,
     pub has_checksums: bool,
     has_subscriptions: bool,
+    slots: BTreeSet<String>,
     pub tablespaces: Vec<Tablespace>,
     options: BTreeMap<String, String>,
     settings: BTreeMap<String, String>,
@@ -72,6 +74,7 @@ impl Facts {
             settings,
             options: self.options.clone(),
             has_subscriptions: self.has_subscriptions,
+            slots: self.slots.clone(),
             ..Layout::of_container(container)
         }
     }

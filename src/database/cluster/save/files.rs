@@ -22,6 +22,7 @@ use crate::database::manifest::Manifest;
 use crate::database::manifest::layout::{DATA, TABLESPACES, Tablespace, UNSAVED, joined};
 use crate::database::postgres::session::literal;
 use crate::repo::snapshot::attachment::{AttachedFile, ContributeError};
+use crate::repo::wal::base::{self, DAMAGED};
 use crate::repo::wal::control::Control;
 use crate::repo::wal::name::Lsn;
 use crate::sys::dir::DirHandle;
@@ -169,7 +170,7 @@ impl Saving<'_> {
             if rest.is_empty() { String::new() } else { format!(", and in {} more files", rest.len()) };
         if !first.is_empty() {
             self.sink.lack(&format!(
-                "database {}: the server's own files are damaged, and are saved as they are; an earlier backup may \
+                "database {}: {DAMAGED}, and are saved as they are; an earlier backup may \
                  lead past that. Pages have wrong checksums in {}{more}",
                 self.source.spec.name,
                 first.join(", ")
@@ -294,8 +295,7 @@ impl Walk<'_, '_> {
             }
             _ => {
                 let (whose, path) = (&self.saving.source.spec.name, show_path(path));
-                let text =
-                    format!("database {whose}: {path} is left out: it leads to nothing that the server owns");
+                let text = format!("database {whose}: {path} {}", base::LEFT_OUT);
                 if is_data {
                     self.saving.sink.lack(&text)
                 } else {

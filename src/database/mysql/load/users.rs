@@ -5,15 +5,6 @@ use crate::database::restore::{Restore, Stages};
 use crate::repo::snapshot::attachment::AttachedFile;
 use crate::system::action::CommandLine;
 use crate::system::action::through::Through;
-use crate::system::script::script;
-
-/// Creates users and grants their privileges. Ignores errors about missing objects, because the dump may
-/// contain grants on dropped tables and routines, or on databases that are not being restored. Existing
-/// foreign servers are kept.
-const GRANT: &str = script!("users/grant.sh");
-
-/// Runs the further arguments on the lines of input that contain no line of `$1`.
-const WITHOUT: &str = script!("users/without.sh");
 
 impl Restore<'_> {
     /// The commands that restore users and grants. A copy under another name gets none of its original's, and the
@@ -29,13 +20,7 @@ impl Restore<'_> {
                 let command = self.with_client(&self.reporting(), &[], None, stdin);
                 Some(vec![CommandLine { through: Some(Through::Grants(scope)), ..command }])
             }
-            _ if others.is_empty() => Some(vec![self.with_client(GRANT, &[], None, stdin)]),
-            _ => Some(vec![self.with_client(
-                WITHOUT,
-                &[&others.join("\n"), "sh", "-c", GRANT, "sh"],
-                None,
-                stdin,
-            )]),
+            _ => Some(vec![self.passing(file, Through::Users { without: others })]),
         }
     }
 }

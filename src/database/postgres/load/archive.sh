@@ -16,14 +16,13 @@ if ! can_read "$bin"; then
   done
 fi
 
-# The dump, or at least its table of contents; and a list of its entries. The files have no names, so nothing
+# The beginning of the dump, and a list of its entries. The files have no names, so nothing
 # is left behind however this script ends.
 DUMP=/proc/self/fd/3 LIST=/proc/self/fd/4
+ENTRY='^[0-9]+; [0-9]+ [0-9]+ '
 
-# keep_dump KIB: keeps the whole dump if that leaves plenty of room; otherwise only its beginning, and the rest
-# stays on standard input.
+# Keeps the beginning of the dump, with its table of contents. The rest stays on standard input.
 keep_dump() {
-  is_whole=
   for dir in "${TMPDIR:-/var/tmp}" /tmp /dev/shm; do
     file=$(mktemp "$dir/lifeboat.XXXXXX" 2> /dev/null) && break
   done
@@ -31,15 +30,8 @@ keep_dump() {
     fail 1 'cannot create a temporary file: set TMPDIR to a directory that this account may write to'
   exec 3> "$file" && rm -f -- "$file" && file=$(mktemp "$dir/lifeboat.XXXXXX") || exit 1
   exec 4> "$file" && rm -f -- "$file"
-  free=$(df -Pk -- "$dir" 2> /dev/null | awk 'NR == 2 { print $4 }')
-  if [ "$1" -gt 0 ] && [ "${free:-0}" -gt $((3 * $1)) ]; then
-    cat >&3 || fail 1 "cannot write the dump to $dir; --jobs 1 needs no room there"
-    is_whole=1
-    all=$("${bin}pg_restore" --list "$DUMP" 2>&1)
-  else
-    # tee writes to its standard output first, so the file has every byte that was taken from the input.
-    all=$(tee /proc/self/fd/5 5>&1 >&3 2> /dev/null | "${bin}pg_restore" --list 2>&1)
-  fi && return
+  # tee writes to its standard output first, so the file has every byte that was taken from the input.
+  all=$(tee /proc/self/fd/5 5>&1 >&3 2> /dev/null | "${bin}pg_restore" --list 2>&1) && return
   [ -n "$is_too_old" ] || fail 1 "$all"
   fail "$OLD_PROGRAMS" "$all
 pg_dump $writer wrote the dump: install PostgreSQL's client of that version, or name its directory with --bin-dir"

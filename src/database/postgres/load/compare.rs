@@ -2,9 +2,12 @@
 //!
 //! The counts in the manifest come first, because they are quick and show what a dump lacks altogether. The
 //! loaded data are printed by `psql` and not by `pg_dump`, which refuses servers newer than itself.
+//!
+//! A large database is first read over several connections, and held against the backup's own checksums. Only if that
+//! finds a difference does the rest run, which names it.
 
 use crate::database::manifest::Database;
-use crate::database::postgres::load::{DIRECT, WAY, major};
+use crate::database::postgres::load::{DIRECT, JOBS, ROWS, TABLES, WAY, major};
 use crate::database::postgres::records;
 use crate::database::postgres::records::POSTGRES_TABLES;
 use crate::database::postgres::roles::literal;
@@ -32,6 +35,12 @@ const COUNT: &str = script!("compare/count.sh");
 /// Prints the data in the dump, of all tables or of those that the arguments name.
 const DUMPED: &str = script!("compare/dumped.sh");
 
+/// Prints the sequences in the dump, for which only its beginning is read.
+const SEQUENCES: &str = script!("compare/sequences.sh");
+
+/// Prints the query `$3` once for each of `$2` connections, if the server has the database `$1`.
+const PARTS: &str = script!("compare/parts.sh");
+
 /// Runs the query `$1` in the encoding of the dump.
 const LOADED: &str = script!("compare/loaded.sh");
 
@@ -53,6 +62,27 @@ impl Restore<'_> {
         if let Some(stage) = stage.filter(|_| self.target.accept) {
             commands.push(self.on_server(&[WAS_FLAWED], &[&stage.flawed, name]));
         }
+        let is_whole = self.target.tables.is_empty();
+        let dumped = with_way(self.on_dump(file, &[WAY, DUMPED], &[]));
+        let mut dumped = Some(CommandLine { stdout: Stdout::Dumped(Format::Postgres), ..dumped });
+        if let Some(stage) = stage.filter(|_| self.is_shared(file) && self.compares_rows()) {
+            if is_whole && self.described_as(name).is_some_and(|one| !one.contents.is_empty()) {
+                commands.push(CommandLine {
+                    stdout: Stdout::Recorded(Format::Postgres),
+                    ..self.on_dump(file, &[SEQUENCES], &[])
+                });
+            } else {
+                commands.extend(dumped.take());
+            }
+            let queries = self.on_server(
+                &[JOBS, PARTS],
+                &[&stage.loaded, &self.jobs(), &records::contents_query(false, true)],
+            );
+            commands.extend([
+                CommandLine { stdout: Stdout::SharedQueries, ..queries },
+                self.worker(&stage.loaded),
+            ]);
+        }
         if let Some(database) = self.expectations(name) {
             let mut database = database.clone();
             if stage.is_none() {
@@ -66,14 +96,34 @@ impl Restore<'_> {
             );
         }
         if self.compares_rows() {
-            let dumped = self.on_dump(file, &[DUMPED], &[]);
-            commands.push(CommandLine { stdout: Stdout::Dumped(Format::Postgres), ..dumped });
+            commands.extend(dumped);
             for again in [false, true] {
                 let query = records::contents_query(again, true);
-                let script =
-                    [&DIRECT[..], &["if is_direct; then rehearse \"$4\"; exit; fi", FIND, LOADED]].concat();
-                let loaded =
-                    with_way(self.on_dump(file, &script, &[places.as_slice(), &[query.as_str()]].concat()));
+                let words = [places.as_slice(), &[query.as_str()]].concat();
+                let loaded = with_way(match stage.filter(|_| !is_whole) {
+                    Some(stage) => {
+                        let script = [
+                            WAY,
+                            ROWS,
+                            "if ! is_direct; then",
+                            FIND,
+                            LOADED,
+                            "exit; fi; query=$4; shift 4",
+                            TABLES,
+                        ];
+                        self.on_dump(
+                            file,
+                            &script,
+                            &[&words[..], &self.table_words("rehearse", stage, "--no-tablespaces")].concat(),
+                        )
+                    }
+                    None => self.on_dump(
+                        file,
+                        &[&DIRECT[..], &["if is_direct; then rehearse \"$4\"; exit; fi", FIND, LOADED]]
+                            .concat(),
+                        &words,
+                    ),
+                });
                 commands.push(CommandLine { stdout: Stdout::Loaded(Format::Postgres), ..loaded });
             }
         }

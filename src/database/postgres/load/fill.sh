@@ -1,7 +1,7 @@
 # shellcheck shell=sh disable=SC2034,SC2154
 # Loads the dump into the database $1, which every server has, in one transaction.
 name=$1 clean=$2 accept=$3 spaces=$4 has=$5
-keep_dump 0
+keep_dump
 describe "$name" "$spaces"
 printf '%s\n' "$schema" | make_roles
 if [ -n "$accept" ] && [ -z "$clean" ]; then

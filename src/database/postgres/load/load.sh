@@ -2,10 +2,12 @@
 # Loads the dump, or the tables that the last arguments name, into a new database. A failed statement holds back
 # no other. The database ends up as ${prefix}SNAPSHOT, or as ${prefix}xSNAPSHOT if there were errors.
 #
-# Rows may be older than a check that now refuses them, and one such row would cost its whole table. So this
-# script is run twice. The first pass gives up if a table with checks took no rows; only then does the second
-# begin again, and add the checks after the rows.
-pass=$1 prefix=$2 loading=$3 snapshot=$4 kib=$5 jobs=$6 spaces=$7
+# If $is_shared, the pass `first` prints the rows for several connections to load, and the pass `rest` adds what follows them.
+#
+# Rows may be older than a check that now refuses them, and one such row would cost its whole table. So the first pass gives up
+# if a table with checks took no rows. Only then, or if shared rows have failed, does the pass `second` begin again: over one
+# connection, and with the checks after the rows.
+pass=$1 prefix=$2 loading=$3 snapshot=$4 is_shared=$5 jobs=$6 spaces=$7
 shift 7
 errors=
 
@@ -16,25 +18,17 @@ fi
 
 # A direct load needs only the empty database now.
 if is_direct; then
+  drop_all "$prefix" 2> /dev/null
   there=$(first_of "$FINAL") || exit 1
   [ -z "$there" ] || exit 0
-  keep_dump 0
+  keep_dump
   describe "$(quoted "$FINAL")" "$spaces"
   create
   exit
 fi
 
-# What an account may use of the connections that are free.
-if [ -z "$jobs" ]; then
-  jobs=$(sql "$lobby" -v "cpus=$(nproc 2> /dev/null || echo 1)" <<'END'
-SELECT greatest(1, least(:cpus, 8,
-  (SELECT nullif(rolconnlimit, -1) - 1 FROM pg_roles WHERE rolname = session_user),
-  (current_setting('max_connections')::int - (SELECT count(*) FROM pg_stat_activity)) / 2));
-END
-  ) || exit 1
-fi
-[ "$jobs" -gt 1 ] || kib=0
-keep_dump "$kib"
+count_jobs
+keep_dump
 if [ $# -gt 0 ]; then
   choose "$@"
   all=$(chosen 'own|key|needed')
@@ -53,10 +47,10 @@ restore() {
   [ -n "$1" ] || return 0
   still_wanted
   use "$1"
-  if [ -n "${2:-}" ] && [ -z "$is_whole" ]; then
-    said=$(whole_dump | on "$loading" pg_restore "--use-list=$LIST" ${spaces:+"$spaces"} 2>&1)
+  if [ -n "${2:-}" ]; then
+    said=$(whole_dump | on "$loading" pg_restore "--use-list=$LIST" ${spaces:+"$spaces"} ${adopts:+--no-owner --no-acl} 2>&1)
   else
-    said=$(on "$loading" pg_restore "--use-list=$LIST" ${spaces:+"$spaces"} "--jobs=$at_once" "$DUMP" 2>&1)
+    said=$(on "$loading" pg_restore "--use-list=$LIST" ${spaces:+"$spaces"} ${adopts:+--no-owner --no-acl} "--jobs=$at_once" "$DUMP" 2>&1)
   fi && return
   case $said in *'errors ignored on restore'*) ;; *) fail 1 "${said:-pg_restore has failed}" ;; esac
   # Parallel workers mix their lines, so errors are counted. One is expected of each connection to a server
@@ -71,7 +65,6 @@ restore() {
 
 # Privileges come after the rows, since an owner may have given up its own. Event triggers come last, or they
 # would fire when materialized views are refreshed.
-ENTRY='^[0-9]+; [0-9]+ [0-9]+ '
 RIGHTS="$ENTRY(DEFAULT )?ACL "
 TRIGGERS="$ENTRY((COMMENT|SECURITY LABEL) - )?EVENT TRIGGER "
 section() {
@@ -85,17 +78,29 @@ if printf '%s\n' "$before" "$data" "$after" | grep -qx failed; then exit 1; fi
 describe "$(quoted "$loading")" "$spaces"
 if [ $# -gt 0 ]; then schema=$statements$(echo && as_sql "$all" --schema-only); fi
 printf '%s\n' "$schema" | make_roles
-still_wanted
-drop_all "$prefix" || exit 1
-create
-note "$(give_settings "$loading")"
+adopt "$all" "$statements"
+ROWS="${ENTRY}TABLE DATA " at_once=1
+if [ "$pass" = rest ]; then
+  data=$(lines "$data" | grep -Ev "$ROWS")
+else
+  still_wanted
+  drop_all "$prefix" || exit 1
+  create
+  note "$(give_settings "$loading")"
+  restore "$(lines "$before" | grep -Ev "$RIGHTS")"
+fi
+if [ "$pass$errors" = first ] && [ -n "$is_shared" ] && [ "$jobs" -gt 1 ]; then
+  use "$(lines "$data" | grep -E "$ROWS")"
+  # The last commit of the load makes the earlier ones durable.
+  printf '%s\n' "-- connections: $jobs" 'SET synchronous_commit = off;' '\o /dev/null'
+  whole_dump | "${bin}pg_restore" "--use-list=$LIST" --file=-
+  exit
+fi
 
 CHECKS="FROM pg_constraint c LEFT JOIN pg_class r ON r.oid = conrelid,
   coalesce('TABLE ' || r.oid::regclass, 'DOMAIN ' || contypid::regtype) AS its
   WHERE contype = 'c' AND convalidated AND conislocal AND c.oid >= 16384 AND r.relkind IS DISTINCT FROM 'f'
   AND NOT EXISTS (SELECT FROM pg_depend WHERE objid IN (conrelid, contypid) AND deptype = 'e') ORDER BY c.oid"
-at_once=1
-restore "$(lines "$before" | grep -Ev "$RIGHTS")"
 if [ "$pass" = second ]; then
   checks=$(sql "$loading" -F " " <<END
 SET search_path = '';
@@ -117,6 +122,7 @@ elif [ "$errors" != "$earlier" ] && [ -n "$(sql "$loading" -c "SELECT 1 $CHECKS 
   exit 0
 fi
 restore "$(lines "$before" "$data" | grep -E "$RIGHTS"; lines "$after" | grep -Ev "$TRIGGERS")"
+[ -z "$adopts" ] || note "$(printf '%s\n' "$rights" | sql "$loading" -v ON_ERROR_STOP=0 2>&1 | grep 'ERROR: \|^psql: ')"
 at_once=1
 restore "$(lines "$after" | grep -E "$TRIGGERS")"
 said=$(sql "$loading" -c ANALYZE 2>&1) || note "$said"
@@ -126,6 +132,7 @@ kept=$prefix${errors:+x}$snapshot
 sql "$lobby" -v "loading=$loading" -v "kept=$kept" <<'END' || exit 1
 ALTER DATABASE :"loading" RENAME TO :"kept";
 END
+tell_of_adoption
 [ -z "$errors" ] || flawed "$(printf '%s' "$errors" | awk '
   NR <= 40 { print substr($0, 1, 300) } END { if (NR > 40) print "and " NR - 40 " more lines" }')
 everything else was loaded under the temporary name $kept"

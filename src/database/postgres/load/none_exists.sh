@@ -1,4 +1,7 @@
-# shellcheck shell=sh
+# shellcheck shell=sh disable=SC2154
 taken=
-for name; do ! is_taken "$name" || taken=${taken:+$taken, }$name; done
+# $1 says whether an empty database can be filled.
+fills=$1
+shift
+for name; do ! { is_taken "$name" || [ -z "$fills" ] && [ -n "$there" ]; } || taken=${taken:+$taken, }$name; done
 [ -z "$taken" ] || fail "$EXISTS" "these databases already exist: $taken"

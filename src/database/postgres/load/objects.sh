@@ -3,7 +3,7 @@
 # They belong to no table, so the rows tell: any value of a column of the type oid, or of a domain over it.
 name=$1
 shift
-keep_dump 0
+keep_dump
 objects=$(printf '%s\n' "$all" |
   grep -E '^[0-9]+; [0-9]+ [0-9]+ (BLOBS?|BLOB METADATA|ACL - LARGE OBJECTS?) ') || exit 0
 choose "$@"

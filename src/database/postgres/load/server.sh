@@ -6,6 +6,7 @@ shift 4
 export PGCLIENTENCODING=SQL_ASCII
 
 fail() { printf '%s\n' "$2" >&2; exit "$1"; }
+remark() { printf 'remark: %s\n' "$1" >&2; }
 
 # Ends a load that had the errors $1. An extension that this server lacks is no fault of the dump.
 flawed() {

@@ -1,14 +1,16 @@
 # shellcheck shell=sh disable=SC2034,SC2154
 # Brings the tables that the last arguments name into the live database $2, in one transaction. The mode `look`
-# only finds out whether that is allowed. A database that the load creates needs nothing from here.
+# only finds out whether that is allowed, and `rehearse` prints what $query finds and undoes all.
+# A database that the load creates needs nothing from here.
 #
 # Tables that are replaced are first moved aside. Views and foreign keys follow them there, so these are made
 # again from their definitions. Anything else that depends on them keeps them from being dropped, and undoes all.
 # The server drops a table's own parts without asking, so `parts` is read before and after: one that the dump has
-# not brought back undoes all too.
+# not brought back undoes all too. This is first tried without rows. If it fails so, but the columns and partitions are the
+# same, the live tables stay, and only their rows are replaced.
 mode=$1 name=$2 creates=$3 replace=$4 accept=$5 spaces=$6
 shift 6
-keep_dump 0
+keep_dump
 choose "$@"
 there=$(first_of "$name") || exit 1
 [ -n "$there" ] || [ -z "$creates" ] || exit 0
@@ -23,7 +25,6 @@ fi
 
 # Types, functions and schemas may have been dropped with the tables. Creating one that is there fails, and
 # changes nothing.
-ENTRY='^[0-9]+; [0-9]+ [0-9]+ '
 NEVER='TABLE|INDEX|CONSTRAINT|MATERIALIZED VIEW|SCHEMA - public'
 WITH_OTHERS='ACL|COMMENT|SECURITY LABEL|SEQUENCE SET'
 for id in $(chosen needed | grep -Ev "$ENTRY($NEVER|$WITH_OTHERS) " | cut -d ';' -f 1); do
@@ -47,8 +48,9 @@ keys() {
       text = ""
     }'
 }
-statements() {
+beginning() {
   cat <<SQL
+\\o /dev/null
 $ENCODING
 SET search_path = '';
 BEGIN;
@@ -56,7 +58,7 @@ CREATE TEMP VIEW own AS $(relations);
 CREATE FUNCTION pg_temp.add_key(statement text, is_optional bool) RETURNS void LANGUAGE plpgsql AS \$\$ BEGIN
   EXECUTE statement;
 EXCEPTION WHEN foreign_key_violation OR undefined_table OR undefined_column OR duplicate_object THEN
-  IF is_optional AND SQLSTATE <> '23503' THEN RETURN; END IF;
+  IF is_optional AND SQLSTATE <> '23503' OR '$accept' = 'all' THEN RETURN; END IF;
   IF '$accept' = '' THEN RAISE '%', SQLERRM USING ERRCODE = 'LB074'; END IF;
   RAISE WARNING '%; the key is %: %', SQLERRM,
     CASE SQLSTATE WHEN '23503' THEN 'NOT VALID' ELSE 'left out' END, statement USING ERRCODE = 'LB074';
@@ -66,6 +68,15 @@ SQL
   cat <<'END'
 CREATE TEMP TABLE old ON COMMIT DROP AS SELECT oid, relnamespace, relkind FROM own WHERE relkind <> 'S';
 SELECT format('LOCK TABLE %s', oid::regclass) FROM old WHERE relkind IN ('r', 'p') \gexec
+END
+}
+# whole_tables [empty]
+whole_tables() {
+  cat <<'END'
+CREATE TEMP VIEW shape AS SELECT own.oid::regclass::text, attname, atttypid, atttypmod FROM own JOIN pg_attribute ON attrelid = own.oid
+  WHERE attnum > 0 AND NOT attisdropped
+  UNION SELECT inhrelid::regclass::text, relname, 0, 0 FROM own JOIN pg_inherits ON inhparent = own.oid;
+CREATE TEMP TABLE old_shape ON COMMIT DROP AS TABLE shape;
 CREATE TEMP VIEW parts(part) AS
   SELECT pg_describe_object(classid, objid, objsubid) FROM pg_depend JOIN own ON own.oid = refobjid
   WHERE refclassid = 'pg_class'::regclass AND deptype = 'a' AND NOT EXISTS (SELECT FROM pg_constraint c
@@ -110,11 +121,7 @@ SELECT DISTINCT format('REVOKE ALL ON TABLE %s FROM %s', own.oid::regclass,
   coalesce(nullif(grantee, 0)::regrole::text, 'PUBLIC'))
 FROM own, aclexplode(relacl) WHERE grantee <> relowner \gexec
 END
-  use "$data"
-  # The pipe hides the status of pg_restore, so it leaves by another descriptor.
-  rows() { whole_dump | "${bin}pg_restore" "--use-list=$LIST" --file=- || echo yes >&7; }
-  { failed=$({ rows | for_any_server >&6; } 7>&1); } 6>&1
-  [ -z "$failed" ] || return
+  [ $# -gt 0 ] || print_data "$data" || return
   print "$(
     printf '%s\n' "$after" | grep -E "$ENTRY(INDEX|CONSTRAINT) " | grep -Ev "${ENTRY}INDEX ATTACH "
     printf '%s\n' "$before" | grep -E "$ENTRY(ACL|TABLE ATTACH) "
@@ -127,11 +134,13 @@ END
   # A table that was dropped took the keys that pointed to it along.
   keys inward true
   cat <<'SQL'
-DO $$ DECLARE names text; home oid; BEGIN
+DO $$ DECLARE names text; home oid;
+  code text = CASE WHEN EXISTS ((TABLE old_shape EXCEPT TABLE shape) UNION (TABLE shape EXCEPT TABLE old_shape)) THEN 'LB001' ELSE 'LB002' END;
+BEGIN
   SELECT string_agg(part, E'\n' ORDER BY part) INTO names FROM (TABLE had EXCEPT TABLE parts) AS lost;
   IF names IS NOT NULL THEN
     RAISE E'the dump does not bring these back, so replacing would lose them:\n%\n%', names,
-      'detach such partitions, and remove the rest if it may go; then try again' USING ERRCODE = 'LB001';
+      'detach such partitions, and remove the rest if it may go; then try again' USING ERRCODE = code;
   END IF;
   SELECT string_agg(oid::regclass::text, ', ') INTO names FROM old;
   IF names IS NOT NULL THEN EXECUTE 'DROP TABLE ' || names; END IF;
@@ -142,17 +151,27 @@ EXCEPTION WHEN dependent_objects_still_exist THEN
   END LOOP;
   RAISE E'other objects depend on what would be replaced:\n%\n%\n%', names,
     'remove these (a default with ALTER TABLE ... ALTER COLUMN ... DROP DEFAULT), try again, and make them anew',
-    'a sequence goes back to its value in the dump: advance it if other tables use it' USING ERRCODE = 'LB001';
+    'a sequence goes back to its value in the dump: advance it if other tables use it' USING ERRCODE = code;
 END $$;
 SELECT DISTINCT format('DROP SCHEMA lifeboat_old_%s', relnamespace) FROM old \gexec
-SELECT format('ANALYZE %s', oid::regclass) FROM own WHERE relkind <> 'S' \gexec
-COMMIT;
-SELECT 'lifeboat: committed';
 SQL
 }
-said=$({ statements | sql "$name" -v VERBOSITY=verbose | tail -n 1 | grep -x 'lifeboat: committed'; } 2>&1)
+way=whole_tables
+[ -z "$replace" ] || case $({ accept=all && beginning && whole_tables empty; } | sql "$name" -v VERBOSITY=verbose 2>&1) in
+  *'ERROR:  LB002'*) way=only_rows ;;
+esac
+statements() { beginning && $way && printf '%s\n' '\o' "$@"; }
+if [ "$mode" = rehearse ]; then
+  { said=$(statements "\\set parts 1 \\set part 0 \\set whole false \\set chosen 'c.oid IN (SELECT oid FROM own)'" \
+    "$(printf '%s\n' "$query" | sed 1d)" | { sql "$name" -v VERBOSITY=verbose >&8; } 2>&1); } 8>&1 && exit
+else
+  said=$({ statements "SELECT format('ANALYZE %s', oid::regclass) FROM own WHERE relkind <> 'S' \\gexec" "COMMIT; SELECT 'lifeboat: committed';" |
+    sql "$name" -v VERBOSITY=verbose | tail -n 1 | grep -x 'lifeboat: committed'; } 2>&1)
+fi
 status=$?
-errors=$(printf '%s\n' "$said" | grep -Ev '^(LOCATION: |lifeboat: committed$)' | sed 's/ LB074://;s/ LB001://')
+[ $status$way != 0only_rows ] ||
+  remark 'only the rows are put back, because other objects depend on the live tables or were added to them; their definitions stay, and materialized views are not refreshed'
+errors=$(printf '%s\n' "$said" | grep -Ev '^(LOCATION: |lifeboat: committed$)' | sed 's/ LB074://;s/ LB00[12]://')
 case $status:$said in
   0:*LB074*) fail "$FLAWED" "$errors" ;;
   0:*) ;;

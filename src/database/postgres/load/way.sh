@@ -31,17 +31,21 @@ END
   [ "$way" = direct ]
 }
 
-# Whether the database $1 is there. One that is loaded directly has to be, so it counts only if it has anything.
+# Whether the database $1 is there, and has anything.
 is_taken() {
   there=$(first_of "$1") || exit 1
   [ -n "$there" ] || return 1
-  cannot_swap "$1" || return 0
   [ "$(sql "$1" -c "SELECT $HAS_OBJECTS" 2> /dev/null)" != f ]
 }
 
 # Whether this load goes directly into the database $FINAL. $OCCUPANT says what becomes of its contents: replace, keep or refuse.
+# Only a replacement drops a database, so one that is there empty is filled.
 is_direct() {
-  { [ -n "${FINAL:-}" ] && cannot_swap "$FINAL"; } || return 1
-  there=$(first_of "$STAGED") || exit 1
-  [ -z "$there" ] && ! { [ "$OCCUPANT" = keep ] && is_taken "$FINAL"; }
+  [ -n "${FINAL:-}" ] || return 1
+  there=$(first_of "$STAGED" "$FINAL") || exit 1
+  [ "$there" != "$STAGED" ] || return 1
+  case $OCCUPANT:$there in
+    replace:* | *:) cannot_swap "$FINAL" ;;
+    keep:*) cannot_swap "$FINAL" && ! is_taken "$FINAL" ;;
+  esac
 }

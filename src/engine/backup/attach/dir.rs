@@ -13,7 +13,7 @@ use crate::backup::error::BackupError;
 use crate::backup::feeder::{FeedError, Feeder};
 use crate::backup::pieces::Slot;
 use crate::base::error_kind::chain;
-use crate::repo::snapshot::attachment::{AttachedFile, Attachment, Fill, Sink, names_below};
+use crate::repo::snapshot::attachment::{AttachedFile, Attachment, Fill, Objection, Sink, names_below};
 use crate::repo::tree::Entry;
 use crate::repo::wal::authors::objection_to_key;
 use crate::repo::wal::log::{end_of, is_stored};
@@ -207,7 +207,7 @@ impl Sink for AttachmentDir<'_, '_, '_> {
             .map_err(|error| io::Error::other(chain(&error)))
     }
 
-    fn objection_to_key(&self, key: &[u8]) -> io::Result<Option<String>> {
+    fn objection_to_key(&self, key: &[u8]) -> io::Result<Option<Objection>> {
         objection_to_key(self.setting.repository, key, &self.setting.options.host)
             .map_err(|error| io::Error::other(chain(&error)))
     }

@@ -137,7 +137,7 @@ pub trait Sink {
     fn end_of_log(&self, system: u64, timeline: u32) -> io::Result<u64>;
 
     /// Why a recovery from this backup would refuse a log that is signed with `key`, a slot's contents.
-    fn objection_to_key(&self, key: &[u8]) -> io::Result<Option<String>>;
+    fn objection_to_key(&self, key: &[u8]) -> io::Result<Option<Objection>>;
 
     /// Adds a warning that does not make the snapshot incomplete.
     fn warn(&mut self, text: &str);
@@ -147,6 +147,15 @@ pub trait Sink {
 
     /// True if an interrupt was requested. A contributor that waits without reading must check it regularly.
     fn is_interrupted(&self) -> bool;
+}
+
+/// Why the log that a key signs would not count for a backup; in words that follow "the key".
+#[derive(Debug, thiserror::Error)]
+pub enum Objection {
+    #[error("{0}")]
+    Unusable(&'static str),
+    #[error("is that of {theirs}, not of {own} or its group")]
+    OtherHost { theirs: String, own: String },
 }
 
 /// A source of attachments. Does no work until the single call to [`Contributor::contribute`].

@@ -2,7 +2,8 @@
 //!
 //! Every writer may add to the log of any cluster, because a standby on another host has to continue it. But
 //! whoever writes a log decides what the recovered server holds. So a file counts only if its key still
-//! belongs to the repository, and is that of the base backup's host, of its group, or of a higher role.
+//! belongs to the repository, and is that of the base backup's host, of its group, or of a higher role. A backup from
+//! another machine names the host whose key it has found on the server; that counts too.
 
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
@@ -14,7 +15,9 @@ use crate::repo::keys::slots::{SlotInfo, list_slots};
 use crate::repo::open::Repository;
 use crate::repo::read::damage::{self, KnownDamage};
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::attachment::Objection;
 use crate::repo::validity::epoch_store;
+use crate::repo::wal::base::{ARCHIVER, SYSTEM};
 use crate::repo::wal::error::WalError;
 use crate::repo::wal::name::{File, Lsn, Stored};
 use crate::repo::wal::object;
@@ -51,19 +54,23 @@ fn is_kin(signer: &Certificate, host: &str, group: Option<&String>) -> bool {
 }
 
 /// Why a log that is signed with `key`, a slot's contents, would not count for the backups that `repository`'s
-/// own key makes for `host`; in words that follow "the key".
-pub fn objection_to_key(repository: &Repository, key: &[u8], host: &str) -> Result<Option<String>, WalError> {
+/// own key makes for `host`.
+pub fn objection_to_key(
+    repository: &Repository,
+    key: &[u8],
+    host: &str,
+) -> Result<Option<Objection>, WalError> {
     let contents = Contents::decode(key).ok();
     let Some(keyring) = contents.and_then(|it| Keyring::from_contents(it, repository.config(), "key").ok())
     else {
-        return Ok(Some("is none of this repository".into()));
+        return Ok(Some(Objection::Unusable("is none of this repository")));
     };
     let signer = keyring.statement();
     if !Members::load(repository)?.has(&signer.public_key, signer.role, &signer.label) {
-        return Ok(Some("was removed".into()));
+        return Ok(Some(Objection::Unusable("was removed")));
     }
     let is_kin = is_kin(signer, host, repository.keyring().statement().group.as_ref());
-    Ok((!is_kin).then(|| format!("is that of {}, not of {host} or its group", signer.host)))
+    Ok((!is_kin).then(|| Objection::OtherHost { theirs: signer.host.clone(), own: host.to_owned() }))
 }
 
 /// Reads files of the log, and refuses those of other authors.
@@ -96,7 +103,7 @@ impl<'a> Reader<'a> {
             (read, ..) => read?,
         };
         // A history holds no data, and a timeline whose history is forged has no segments that count.
-        match self.objection(&signer).filter(|_| stored.summary.is_some()) {
+        match self.objection(&signer, stored).filter(|_| stored.summary.is_some()) {
             None => Ok(contents),
             Some(why) => Err(WalError::Untrusted { name: stored.name.clone(), label: signer.label, why }),
         }
@@ -110,13 +117,18 @@ impl<'a> Reader<'a> {
             damage::save(self.repository, &KnownDamage::default(), &known, &host_name(), SystemClock.now());
     }
 
-    fn objection(&self, signer: &Certificate) -> Option<String> {
+    fn objection(&self, signer: &Certificate, stored: &Stored) -> Option<String> {
         if !self.members.as_ref()?.has(&signer.public_key, signer.role, &signer.label) {
             return Some("whose key was removed".into());
         }
         let base = self.base?;
         let group = base.signer.as_ref().and_then(|signer| signer.group.as_ref());
-        (!is_kin(signer, &base.host, group))
+        let own = base
+            .attachments
+            .iter()
+            .filter(|dump| dump.details.get(SYSTEM) == Some(&stored.system.to_string()));
+        let mut hosts = own.filter_map(|dump| dump.details.get(ARCHIVER)).chain([&base.host]);
+        (!hosts.any(|host| is_kin(signer, host, group)))
             .then(|| format!("whose key is neither that of {} nor of its group", base.host))
     }
 }

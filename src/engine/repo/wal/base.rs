@@ -20,6 +20,8 @@ pub const FINISHED: &str = "finished_micros";
 pub const WINDOW: &str = "point_in_time_seconds";
 /// Present if another server has written the archived log at the backup's position.
 pub const APART: &str = "log_is_foreign";
+/// The host whose key the server archives with, if the backup was made from another machine.
+pub const ARCHIVER: &str = "archiver_host";
 /// The data directory, as the machine that made the backup sees it.
 pub const DIRECTORY: &str = "data_directory";
 
@@ -113,6 +115,15 @@ impl<'a> Base<'a> {
         all.sort_by_key(|base| base.finished);
         all
     }
+}
+
+/// Parts of the omissions that concern the backup's own files. Stored backups have no other record of these.
+pub const DAMAGED: &str = "the server's own files are damaged";
+pub const LEFT_OUT: &str = "is left out: it leads to nothing that the server owns";
+
+/// What was known to be wrong with the files of the base backup `attachment` when it was made.
+pub fn known_fault(attachment: &Attachment) -> Option<&String> {
+    attachment.omissions.iter().find(|text| text.contains(DAMAGED) || text.contains(LEFT_OUT))
 }
 
 pub fn spans(bases: &[Base<'_>]) -> Vec<Span> {

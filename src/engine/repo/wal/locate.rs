@@ -12,7 +12,7 @@ use crate::base::monitor::Interrupt;
 use crate::base::time::Timestamp;
 use crate::crypto::derive::random_bytes;
 use crate::repo::wal::authors::Reader;
-use crate::repo::wal::base::{Base, spans};
+use crate::repo::wal::base::{Base, Span, spans};
 use crate::repo::wal::error::WalError;
 use crate::repo::wal::latest;
 use crate::repo::wal::log::{Line, Log};
@@ -64,6 +64,8 @@ pub struct Search<'a, 'b> {
     pub reader: &'a Reader<'a>,
     /// The base backups to choose from, oldest first.
     pub bases: &'a [Base<'b>],
+    /// Further base backups. Each shows that the log before its end has all transactions up to its time.
+    pub witnesses: &'a [Span],
     pub interrupt: &'a Interrupt,
 }
 
@@ -251,7 +253,13 @@ impl<'b> Search<'_, 'b> {
     fn on_line(&self, line: &Line, time: Timestamp) -> Found<'b> {
         let base = self.base(line, |base| base.finished <= time)?;
         let along = self.log.along(line, self.first_of(&base));
-        let Some((last, ..)) = along.iter().find(|(_, stored, _)| stored.last_commit() > Some(time)) else {
+        let later =
+            along.iter().find(|(_, stored, _)| stored.last_commit() > Some(time)).map(|(number, ..)| *number);
+        let witness =
+            self.witnesses.iter().find(|one| line.has(one) && !one.is_apart && one.finished >= time);
+        let quiet = witness
+            .map(|one| one.end.segment_before(self.log.size_bits).max(along.last().map_or(0, |last| last.0)));
+        let Some(last) = later.or(quiet) else {
             let last = self.log.last_commit(line).map(|last| format!("; its last one is of {}", exact(last)));
             return Err(WalError::Beyond(format!(
                 "the WAL has no transaction after {}, so it may lack some before{}; `--at latest` takes all \
@@ -264,7 +272,8 @@ impl<'b> Search<'_, 'b> {
             Kind::Commit { time: own, .. } | Kind::Prepared { time: own } => Some(own > time),
             _ => None,
         };
-        match self.walk(line, &base, *last, is_past)? {
+        match self.walk(line, &base, last, is_past)? {
+            (stop, None) if later.is_none() => Ok((base, stop)),
             (stop, Some(next)) if next >= base.end => Ok((base, stop)),
             _ => Err(WalError::NoBase(format!(
                 "the base backup in snapshot {} holds a transaction of after {}, so a clock was set; take an \

@@ -61,7 +61,7 @@ fn next_line(text: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<()> {
 }
 
 /// Appends lines to `statement` for as long as it ends within a quoted name or a literal.
-fn complete(text: &mut dyn BufRead, statement: &mut Vec<u8>) -> io::Result<()> {
+pub fn complete(text: &mut dyn BufRead, statement: &mut Vec<u8>) -> io::Result<()> {
     let after = |open: Option<u8>, line: &[u8]| {
         line.iter().fold(open, |open, byte| match open {
             None => Some(*byte).filter(|byte| matches!(byte, b'"' | b'\'')),

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::base::monitor::Event;
 use crate::database::cluster::recover::place::{Place, exists, is_mount_point, names, real, remove};
 use crate::database::cluster::recover::site::{LOG, Site, UNFINISHED};
 use crate::database::cluster::recover::{Supply, journal};
@@ -14,7 +15,8 @@ use crate::database::error::{LoadError, cannot};
 use crate::database::manifest::layout::UNSAVED;
 use crate::repo::wal::base::SYSTEM;
 use crate::repo::wal::local::system_of;
-use crate::sys::holders::{data_elsewhere, holders, identity};
+use crate::sys::command::{Input, Invocation};
+use crate::sys::holders::{data_elsewhere, holders, identity, service};
 use crate::sys::{process, space};
 use crate::system::action::recovery::Occupant;
 use crate::system::action::task::Cause;
@@ -46,6 +48,38 @@ fn server_in(dir: &Path) -> Option<u32> {
             && process::is_alive(*pid)
     };
     found.map(|server| server.process).or(named.filter(is_hidden))
+}
+
+/// Stops the server that runs in `dir`, if it can.
+fn stop_server(dir: &Path, supply: &Supply<'_>) {
+    let text = fs::read_to_string(dir.join("postmaster.pid")).unwrap_or_default();
+    let is_there =
+        |pid: &u32| identity(format!("/proc/{pid}/cwd")).is_some_and(|found| Some(found) == identity(dir));
+    let Some(pid) = text
+        .lines()
+        .next()
+        .and_then(|line| line.parse().ok())
+        .filter(is_there)
+        .filter(|_| server_in(dir).is_some())
+    else {
+        return;
+    };
+    supply
+        .reading
+        .monitor
+        .event(Event::Warning(&format!("the server in {} has no tables, and is stopped", shown(dir))));
+    let stop = match service(pid).filter(|unit| unit.starts_with("postgresql")) {
+        Some(unit) => Invocation::new("systemctl", ["stop", &unit]),
+        None => Invocation::shell(r#"kill -INT "$server""#).variable("server", pid.to_string()),
+    };
+    let is_stopping = stop
+        .without_secrets()
+        .run(Input::Nothing, Some(supply.reading.interrupt))
+        .is_ok_and(|end| end.is_success());
+    let begun = Instant::now();
+    while is_stopping && server_in(dir).is_some() && begun.elapsed() < ENDING {
+        thread::sleep(Duration::from_millis(100));
+    }
 }
 
 impl Site<'_> {
@@ -96,6 +130,11 @@ impl Site<'_> {
             && !files.chain(databases.clone()).any(|name| is_own(&name))
     }
 
+    /// True if a cluster is there that has been in use.
+    pub fn has_former(&self) -> bool {
+        self.has_cluster() && !self.is_unused() && !self.is_unfinished()
+    }
+
     fn may_replace(&self) -> bool {
         match self.recovery.occupant {
             Occupant::Refuse => false,
@@ -124,13 +163,21 @@ impl Site<'_> {
         if !is_cluster {
             return refuse("is not empty, and holds no cluster: move its contents away first");
         }
+        let is_other = |system: u64| supply.dump.details.get(SYSTEM) != Some(&system.to_string());
+        // Installing the package has started it. A container would only start it again.
+        if self.may_replace()
+            && self.is_unused()
+            && self.layout.mounts.is_none()
+            && system_of(dir).is_ok_and(is_other)
+        {
+            stop_server(dir, supply);
+        }
         if !self.may_replace() {
             return refuse("is not empty: it holds a cluster").map_err(|error| error.because(Cause::Exists));
         }
         if let Some(pid) = server_in(dir) {
             return Err(running(dir, pid));
         }
-        let is_other = |system: u64| supply.dump.details.get(SYSTEM) != Some(&system.to_string());
         if self.is_delta() && system_of(dir).is_ok_and(is_other) && !self.is_unused() {
             return refuse(
                 "holds another cluster, which --delta would destroy; without it, that one is kept",

@@ -1,0 +1,44 @@
+//! Parts of the queries by which a load finds things in the server's catalogue.
+
+use crate::database::mysql::literal;
+
+/// A condition that `column` is `name`. The catalogue compares without case and accents, and would take
+/// `Shop` for `shop` even where both exist.
+pub fn is(column: &str, name: &str) -> String {
+    let name = literal(name);
+    format!(
+        "({column} = {name} AND (@@lower_case_table_names > 0 OR CAST({column} AS BINARY) = CAST({name} AS BINARY)))"
+    )
+}
+
+/// An SQL expression that quotes the value of `column` as an identifier.
+pub fn identifier(column: &str) -> String {
+    format!("CONCAT('`', REPLACE({column}, '`', '``'), '`')")
+}
+
+/// A query that generates statements to point the foreign keys that meet `condition` at the table `target`, an expression. They
+/// have followed a table that was moved away. The default rule is omitted, because MariaDB would record it as a different rule.
+pub fn foreign_keys(condition: &str, target: &str) -> String {
+    let usual = "IF(@@version LIKE '%MariaDB%', 'RESTRICT', 'NO ACTION')";
+    let list = |column: &str| format!("GROUP_CONCAT({} ORDER BY ordinal_position)", identifier(column));
+    format!(
+        "SET SESSION group_concat_max_len = 1073741824; \
+         SELECT CONCAT('SET FOREIGN_KEY_CHECKS = 0; ALTER TABLE ', {schema}, '.', {table}, \
+         ' DROP FOREIGN KEY ', {key}, '; ALTER TABLE ', {schema}, '.', {table}, \
+         ' ADD CONSTRAINT ', {key}, ' FOREIGN KEY (', \
+         {columns}, ') REFERENCES ', {target}, ' (', {referenced_columns}, ')', \
+         IF(delete_rule = {usual}, '', CONCAT(' ON DELETE ', delete_rule)), \
+         IF(update_rule = {usual}, '', CONCAT(' ON UPDATE ', update_rule)), ';') \
+         FROM information_schema.key_column_usage \
+         JOIN information_schema.referential_constraints \
+         USING (constraint_schema, constraint_name, table_name) \
+         WHERE {condition} \
+         GROUP BY table_schema, table_name, constraint_name, \
+         key_column_usage.referenced_table_name, delete_rule, update_rule",
+        schema = identifier("table_schema"),
+        table = identifier("table_name"),
+        key = identifier("constraint_name"),
+        columns = list("column_name"),
+        referenced_columns = list("referenced_column_name"),
+    )
+}

@@ -1,0 +1,122 @@
+//! Loads the tables of a dump over several connections, and then writes the marker table.
+//!
+//! The first connection gets every statement in order. The others take rows from it, once it has reported that their table
+//! exists. Nothing waits for such a report, so a connection that the server refuses only costs time.
+
+use std::io::{self, BufRead, Read as _};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
+
+use crossbeam_channel::{Receiver, Sender, bounded, select};
+
+use crate::database::mysql::clients::{Clients, MARK};
+use crate::database::mysql::literal;
+use crate::database::mysql::staging::LOADED;
+use crate::database::mysql::tables::{Load, Taker};
+use crate::database::produced::Produced;
+use crate::system::action::through::Staging;
+
+/// They must fit into the marker's comment.
+const ERRORS_MAX: usize = 8;
+const ERROR_MAX_CHARS: usize = 240;
+
+struct Filling<'a> {
+    clients: Clients<'a>,
+    database: &'a str,
+    errors: Mutex<Vec<String>>,
+    /// The number of tables for which the first connection has reported its first rows.
+    begun: AtomicUsize,
+}
+
+pub fn fill(dump: impl BufRead, clients: Clients<'_>, staging: &Staging) -> io::Result<()> {
+    let mut load = Load::new(dump, staging, staging.is_within && clients.is_mariadb()?);
+    let filling = Filling {
+        clients,
+        database: staging.database(),
+        errors: Mutex::default(),
+        begun: AtomicUsize::new(0),
+    };
+    filling.deal(&mut load, clients.count(staging.jobs)?)?;
+    clients.force(Some(filling.database), load.analyses.as_bytes(), |line| filling.note(line))?;
+    let errors = filling.errors.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner).join("\n");
+    let (draft, marker) = (staging.path_of("lifeboat_loading"), staging.path_of(LOADED));
+    let rows: String = load
+        .renamings
+        .iter()
+        .map(|one| format!("INSERT INTO {draft} VALUES ({});\n", one.values()))
+        .collect();
+    let columns = "name VARBINARY(64) PRIMARY KEY, is_table BOOL, text MEDIUMBLOB";
+    let comment = literal(&errors);
+    clients.ask(&format!("CREATE TABLE {draft} ({columns}) COMMENT {comment}; BEGIN; {rows}RENAME TABLE {draft} TO {marker}")).map(drop)
+}
+
+impl Filling<'_> {
+    fn deal(&self, load: &mut Load<'_, impl BufRead>, count: usize) -> io::Result<()> {
+        thread::scope(|scope| {
+            let ((first, own), (others, shared)) = (bounded(0), bounded::<Vec<u8>>(0));
+            let mut threads = vec![scope.spawn(|| self.work(&[], own))];
+            let (mut settings, mut tables, mut last) = (Vec::new(), 0, Taker::First);
+            loop {
+                let mut text = Vec::new();
+                let Some(taker) = load.advance(&mut text)? else { break };
+                match taker {
+                    Taker::Each => settings.extend_from_slice(&text),
+                    Taker::Any if last != Taker::Any && count > 1 => {
+                        tables += 1;
+                        text.extend(format!("SELECT '{MARK}{tables}';\n").bytes());
+                    }
+                    Taker::Any if threads.len() < count => {
+                        let (settings, shared) = (settings.clone(), shared.clone());
+                        threads.push(scope.spawn(move || self.help(&settings, shared)));
+                    }
+                    _ => {}
+                }
+                last = taker;
+                let is_free = taker == Taker::Any && self.begun.load(Ordering::Acquire) == tables;
+                if !text.is_empty() && !pass(text, &first, is_free.then_some(&others)) {
+                    break;
+                }
+            }
+            drop((first, others));
+            threads
+                .into_iter()
+                .try_for_each(|one| one.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        })
+    }
+
+    fn help(&self, settings: &[u8], statements: Receiver<Vec<u8>>) -> io::Result<()> {
+        if self.clients.ask("DO 0").is_err() {
+            return Ok(());
+        }
+        self.work(&[b"SET wait_timeout = 604800;\n", settings].concat(), statements)
+    }
+
+    fn work(&self, settings: &[u8], statements: Receiver<Vec<u8>>) -> io::Result<()> {
+        let input =
+            Produced::new(move |out: &mut Vec<u8>| Ok(statements.recv().map(|text| *out = text).is_ok()));
+        self.clients.force(Some(self.database), settings.chain(input), |line| self.note(line))
+    }
+
+    fn note(&self, line: &str) {
+        if let Some(mark) = line.strip_prefix(MARK) {
+            return mark.parse().into_iter().for_each(|tables| self.begun.store(tables, Ordering::Release));
+        }
+        let mut errors = self.errors.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let plain = |c: char| if c.is_ascii_graphic() || c == ' ' { c } else { '?' };
+        match errors.len() {
+            ..ERRORS_MAX => errors.push(line.chars().take(ERROR_MAX_CHARS).map(plain).collect()),
+            ERRORS_MAX => errors.push("and more errors".into()),
+            _ => {}
+        }
+    }
+}
+
+/// False if the first connection has ended.
+fn pass(text: Vec<u8>, first: &Sender<Vec<u8>>, others: Option<&Sender<Vec<u8>>>) -> bool {
+    let Some(others) = others else { return first.send(text).is_ok() };
+    select! {
+        send(first, text) -> sent => sent.is_ok(),
+        send(others, text) -> sent => sent.is_ok(),
+    }
+}

@@ -1,0 +1,61 @@
+//! Creates the users of a dump, and grants their privileges.
+//!
+//! The administrator of a managed server may not touch the provider's accounts, nor grant all that others have. Such a refusal
+//! is no error if the server has that user or grant already.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use crate::database::mysql::clients::{Clients, code};
+use crate::database::mysql::users::without_logins;
+
+/// The dump may have grants on what was dropped, or is not being restored. Existing foreign servers are kept.
+const HARMLESS: [&str; 4] = ["1049", "1146", "1305", "1476"];
+/// How the names begin that belong to a server or its provider, which has given them what they need.
+const NOT_THE_USERS: [&str; 6] = [
+    "root`@`localhost",
+    "root'@'localhost",
+    "mysql`@`localhost",
+    "mariadb.sys",
+    "rdsadmin",
+    "azure_superuser",
+];
+
+/// Lines that contain one of `without` are left out.
+pub fn grant(dump: &[u8], without: &[String], clients: Clients<'_>) -> io::Result<()> {
+    let text = String::from_utf8_lossy(dump);
+    let lines: Vec<&str> =
+        text.lines().filter(|line| !without.iter().any(|part| line.contains(part))).collect();
+    let mut held: BTreeMap<&str, Option<String>> = BTreeMap::new();
+    let mut is_needless = |error: &str| {
+        let number: usize = error.split_once(" at line ")?.1.split(':').next()?.parse().ok()?;
+        // The client has counted the load's own first line.
+        let statement = lines.get(number.checked_sub(2)?)?.trim_end_matches(';');
+        let user = subject(statement)?;
+        let grants = held.entry(user).or_insert_with(|| {
+            clients
+                .ask(&format!("SHOW GRANTS FOR {user}"))
+                .ok()
+                .map(|rows| without_logins(&rows.concat().join("\n")))
+        });
+        let is_held = grants
+            .as_ref()
+            .is_some_and(|all| !statement.starts_with("GRANT ") || all.lines().any(|line| line == statement));
+        Some(is_held || NOT_THE_USERS.iter().any(|name| user[1..].starts_with(name)))
+    };
+    let mut errors = clients.lines(lines.join("\n").as_bytes())?;
+    errors.retain(|line| {
+        code(line).is_some_and(|code| !HARMLESS.contains(&code)) && is_needless(line) != Some(true)
+    });
+    if errors.is_empty() { Ok(()) } else { Err(io::Error::other(errors.join("\n"))) }
+}
+
+/// The account that `statement` creates, or gives something to, as it is written there.
+fn subject(statement: &str) -> Option<&str> {
+    let after = |word: &str| statement.rsplit_once(word).map(|(_, rest)| rest);
+    let rest = statement
+        .strip_prefix("CREATE USER IF NOT EXISTS ")
+        .or_else(|| after(" TO "))
+        .or_else(|| after(" ROLE NONE FOR "))?;
+    rest.split(' ').next().filter(|name| name.starts_with(['`', '\'']))
+}

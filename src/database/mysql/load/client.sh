@@ -1,0 +1,3 @@
+# shellcheck shell=sh
+case " $* " in *' --force '*) exec 2>&1 ;; esac
+exec "$@"

@@ -1,0 +1,106 @@
+//! The names that tables and their constraints have while they wait beside the live ones.
+
+use crate::base::hex;
+use crate::database::mysql::literal;
+use crate::database::mysql::table::{blanked, identifier, quoted};
+use crate::system::action::through::Staging;
+
+/// The marker table. It exists once all of a dump has been read, and its comment has the errors of the load.
+pub const LOADED: &str = "lifeboat_loaded";
+/// Its name after the tables have been moved into place.
+pub const PLACED: &str = "lifeboat_placed";
+/// A pattern for `REGEXP` that matches the names of `temporary`.
+pub const TEMPORARY: &str = "'_lifeboat_x?[0-9a-f]{8}$'";
+
+/// A name for `name` that leaves room for the endings of constraints. Backups leave tables with such names out.
+fn temporary(name: &str, kind: &str, salt: &str) -> String {
+    let start: String = name.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '_').take(30).collect();
+    let hash = blake3::hash(format!("{salt}\n{name}").as_bytes());
+    format!("{}_lifeboat_{kind}{}", start.to_lowercase(), hex::encode(&hash.as_bytes()[..4]))
+}
+
+pub fn is_temporary(name: &str) -> bool {
+    let end = name.rsplit_once("_lifeboat_").map(|(_, end)| end.strip_prefix('x').unwrap_or(end));
+    end.is_some_and(|end| end.len() == 8 && end.bytes().all(|byte| byte.is_ascii_hexdigit()))
+}
+
+/// The name of a replaced table until it is dropped.
+pub fn old_name(table: &str) -> String {
+    temporary(table, "x", "")
+}
+
+/// A row of the marker table, which says how something gets its real name.
+pub struct Renaming {
+    pub temporary: String,
+    pub is_table: bool,
+    /// A table's name, or the statement that adds a constraint anew.
+    pub text: Vec<u8>,
+}
+
+impl Renaming {
+    pub fn values(&self) -> String {
+        format!("{}, {}, x'{}'", literal(&self.temporary), self.is_table, hex::encode(&self.text))
+    }
+}
+
+impl Staging {
+    pub fn database(&self) -> &str {
+        if self.is_within { &self.scope.to } else { &self.staged }
+    }
+
+    pub fn name_of(&self, name: &str) -> String {
+        if self.is_within { temporary(name, "", &self.staged) } else { name.to_owned() }
+    }
+
+    /// The same with the database, as SQL.
+    pub fn path_of(&self, name: &str) -> String {
+        format!("{}.{}", quoted(self.database()), quoted(&self.name_of(name)))
+    }
+
+    /// `statement` with the temporary name in place of its first quoted one; `None` if it has none.
+    pub fn renamed(&self, statement: &[u8]) -> Option<Vec<u8>> {
+        let at = statement.iter().position(|byte| *byte == b'`')?;
+        let (name, len) = identifier(&statement[at..])?;
+        Some([&statement[..at], quoted(&self.name_of(&name)).as_bytes(), &statement[at + len..]].concat())
+    }
+
+    /// The `definition` of `table` with other names for its foreign keys, which are unique in a database. So are MySQL's checks.
+    pub fn with_constraints(
+        &self,
+        table: &str,
+        definition: &[u8],
+        is_mariadb: bool,
+        later: &mut Vec<Renaming>,
+    ) -> Vec<u8> {
+        const START: &str = "  CONSTRAINT ";
+        let (mut out, mut rest) = (Vec::new(), definition);
+        for bare in blanked(definition).split_inclusive('\n') {
+            let line;
+            (line, rest) = rest.split_at(bare.len());
+            let kind = if bare.contains("` FOREIGN KEY ") { "FOREIGN KEY" } else { "CHECK" };
+            let named = line.strip_prefix(START.as_bytes()).and_then(identifier);
+            let Some((name, len)) = named.filter(|_| !(is_mariadb && kind == "CHECK")) else {
+                out.extend_from_slice(line);
+                continue;
+            };
+            // MySQL renames its own names of checks with their table. Adding a check would copy the table.
+            let temporary =
+                match name.strip_prefix(table).filter(|end| kind == "CHECK" && end.starts_with("_chk_")) {
+                    Some(end) => self.name_of(table) + end,
+                    None => {
+                        let temporary = self.name_of(&format!("{name} {kind} {table}"));
+                        let start =
+                            format!("ALTER TABLE {} DROP {kind} {}, ADD", quoted(table), quoted(&temporary));
+                        let text =
+                            [start.as_bytes(), &line[..bare.trim_end_matches([',', '\n']).len()]].concat();
+                        later.push(Renaming { temporary: temporary.clone(), is_table: false, text });
+                        temporary
+                    }
+                };
+            out.extend(
+                [START.as_bytes(), quoted(&temporary).as_bytes(), &line[START.len() + len..]].concat(),
+            );
+        }
+        out
+    }
+}

@@ -1,0 +1,125 @@
+//! A load for an account that has only its own database: the new tables wait there under other names.
+//!
+//! One statement swaps them for the old ones, and renames the marker table. What follows can be repeated from that marker: other
+//! tables' foreign keys are pointed to the new tables, the old ones are dropped, and the constraints get their names.
+
+use std::io;
+
+use crate::database::mysql::catalogue::{foreign_keys, is};
+use crate::database::mysql::clients::Clients;
+use crate::database::mysql::staging::{LOADED, PLACED, TEMPORARY, is_temporary, old_name};
+use crate::database::mysql::{literal, quoted};
+use crate::system::action::through::Staging;
+
+pub struct Within<'a> {
+    pub clients: Clients<'a>,
+    pub staging: &'a Staging,
+}
+
+impl Within<'_> {
+    /// Creates the database if it is missing, and removes what earlier attempts have left in it.
+    pub fn clear(&self) -> io::Result<()> {
+        self.clients.ask(&format!("CREATE DATABASE IF NOT EXISTS {}", quoted(self.staging.database())))?;
+        self.settle()?;
+        self.drop_all(&format!("table_name REGEXP {TEMPORARY}"))
+    }
+
+    /// `replaced` is the condition for the live tables that give way.
+    pub fn swap(&self, replaced: &str) -> io::Result<()> {
+        let [loaded, placed] = [LOADED, PLACED].map(|marker| self.staging.name_of(marker));
+        let there = self.tables("TRUE")?;
+        if there.contains(&loaded) {
+            let mut new = self.pairs(&format!("SELECT name, text FROM {loaded} WHERE is_table"))?;
+            // A load that was accepted with errors may lack some.
+            new.retain(|(name, _)| there.contains(name));
+            let in_the_way: String =
+                new.iter().map(|(_, name)| format!(" OR {}", is("table_name", name))).collect();
+            let old = self.tables(&format!("{replaced} AND (table_type <> 'VIEW'{in_the_way})"))?;
+            let moves =
+                old.iter().map(|name| (name.clone(), old_name(name))).chain(new).chain([(loaded, placed)]);
+            let moves: Vec<String> =
+                moves.map(|(from, to)| format!("{} TO {}", quoted(&from), quoted(&to))).collect();
+            self.ask(&format!("RENAME TABLE {}", moves.join(", ")))?;
+        } else if replaced != "FALSE" && !there.contains(&placed) {
+            return Err(io::Error::other(
+                "the loaded tables are gone; another restore may have removed them",
+            ));
+        }
+        self.settle()
+    }
+
+    fn settle(&self) -> io::Result<()> {
+        let (tables, database) = (self.tables("TRUE")?, self.staging.database());
+        for marker in tables.iter().filter(|name| name.starts_with(PLACED) && is_temporary(name)) {
+            let outside =
+                format!("{} AND table_name NOT REGEXP {TEMPORARY}", is("referenced_table_schema", database));
+            let referenced = format!(
+                "SELECT referenced_table_name FROM information_schema.key_column_usage WHERE {outside}"
+            );
+            let referenced = self.ask(&referenced)?.concat();
+            for table in tables.iter().filter(|table| referenced.contains(&old_name(table))) {
+                let condition =
+                    format!("{outside} AND key_column_usage.referenced_table_name = '{}'", old_name(table));
+                let target = literal(&format!("{}.{}", quoted(database), quoted(table)));
+                self.run(self.ask(&foreign_keys(&condition, &target))?.concat().into_iter())?;
+            }
+            self.drop_all("table_name REGEXP '_lifeboat_x[0-9a-f]{8}$'")?;
+            let names = format!(
+                "SELECT constraint_name FROM information_schema.table_constraints WHERE {}",
+                is("table_schema", database)
+            );
+            let (names, later) = (
+                self.ask(&names)?.concat(),
+                self.pairs(&format!("SELECT name, text FROM {} WHERE NOT is_table", quoted(marker)))?,
+            );
+            self.run(
+                later
+                    .into_iter()
+                    .filter(|(name, _)| names.contains(name))
+                    .map(|(_, statement)| statement + ";"),
+            )?;
+        }
+        Ok(())
+    }
+
+    fn drop_all(&self, condition: &str) -> io::Result<()> {
+        let there = is("table_schema", self.staging.database());
+        let found = self.pairs(&format!(
+            "SELECT IF(table_type = 'VIEW', 'VIEW', 'TABLE'), table_name FROM information_schema.tables WHERE {there} AND {condition} \
+             ORDER BY table_name NOT LIKE 'lifeboat%'"
+        ))?;
+        self.run(found.into_iter().map(|(kind, name)| format!("DROP {kind} {};", quoted(&name))))
+    }
+
+    fn tables(&self, condition: &str) -> io::Result<Vec<String>> {
+        let there = is("table_schema", self.staging.database());
+        Ok(self
+            .ask(&format!("SELECT table_name FROM information_schema.tables WHERE {there} AND {condition}"))?
+            .concat())
+    }
+
+    fn pairs(&self, query: &str) -> io::Result<Vec<(String, String)>> {
+        Ok(self
+            .ask(query)?
+            .into_iter()
+            .filter_map(|row| <[String; 2]>::try_from(row).ok().map(Into::into))
+            .collect())
+    }
+
+    fn ask(&self, statements: &str) -> io::Result<Vec<Vec<String>>> {
+        self.clients.ask(&format!("USE {}; {statements}", quoted(self.staging.database())))
+    }
+
+    /// Runs `statements` with the lenience of a load.
+    fn run(&self, statements: impl Iterator<Item = String>) -> io::Result<()> {
+        let (statements, mut errors) = (statements.collect::<Vec<_>>().join("\n"), Vec::new());
+        if !statements.is_empty() {
+            let sql = format!(
+                "SET foreign_key_checks = 0, sql_mode = 'ALLOW_INVALID_DATES,NO_AUTO_VALUE_ON_ZERO';\n{statements}"
+            );
+            let note = |line: &str| errors.extend(line.starts_with("ERROR").then(|| line.to_owned()));
+            self.clients.force(Some(self.staging.database()), sql.as_bytes(), note)?;
+        }
+        if errors.is_empty() { Ok(()) } else { Err(io::Error::other(errors.join("\n"))) }
+    }
+}

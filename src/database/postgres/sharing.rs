@@ -1,0 +1,161 @@
+//! Shares one stream of statements among several `psql`, so that a parallel load needs no temporary file.
+//!
+//! The stream is as `pg_restore` prints data: settings, which every connection gets, and then entries, each of which goes to
+//! whichever connection is free. A large `COPY` is cut into several, so that one table can keep all of them busy.
+
+use std::io::{self, BufRead, BufReader, Read};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+
+use crossbeam_channel::{Receiver, Sender, bounded};
+
+use crate::base::error_kind::chain;
+use crate::base::monitor::Interrupt;
+use crate::database::produced::Produced;
+use crate::sys::command::{Input, Invocation};
+use crate::system::action::contents::{Contents, postgres};
+
+/// The line before the stream, with the number of connections.
+const HEADING: &str = "-- connections: ";
+const ENTRY: &[u8] = b"-- Data for Name: ";
+const END_OF_ROWS: &[u8] = b"\\.\n";
+/// Up to here in the stream, all parts of a table go to one connection. That costs seconds, and most databases keep their order of rows.
+const ORDERED_BYTES: usize = 512 << 20;
+/// Each connection holds one such part in memory.
+const PART_BYTES: usize = 8 << 20;
+const PIPE_BYTES: usize = 64 << 10;
+
+/// Parts that one connection takes in a row.
+type Turn = Receiver<Vec<u8>>;
+
+/// Returns the checksums of the data that the copies of `worker` print; `None` if `text` has no stream.
+pub fn share(
+    text: &mut dyn Read,
+    worker: &Invocation,
+    interrupt: &Interrupt,
+) -> io::Result<Option<Contents>> {
+    let mut text = BufReader::with_capacity(PIPE_BYTES, text);
+    let count = |line: Vec<u8>| str::from_utf8(&line).ok()?.strip_prefix(HEADING)?.parse::<u16>().ok();
+    let Some(count) = (&mut text).split(b'\n').map_while(Result::ok).find_map(count) else { return Ok(None) };
+    let mut parts = Parts { text, copy: None };
+    let (settings, has_failed) = (&parts.read()?, &AtomicBool::new(false));
+    thread::scope(|scope| {
+        let (sender, receiver) = bounded(0);
+        let start = |receiver| {
+            scope.spawn(move || {
+                work(worker, settings, receiver, interrupt)
+                    .inspect_err(|_| has_failed.store(true, Ordering::Relaxed))
+            })
+        };
+        let workers: Vec<_> = std::iter::repeat_n(receiver, count.into()).map(start).collect();
+        parts.deal(sender, has_failed)?;
+        let mut all = Contents::default();
+        for worker in workers {
+            all.absorb(worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?);
+        }
+        Ok(Some(all))
+    })
+}
+
+fn work(
+    worker: &Invocation,
+    settings: &[u8],
+    turns: Receiver<Turn>,
+    interrupt: &Interrupt,
+) -> io::Result<Contents> {
+    let mut parts = turns.into_iter().flatten();
+    let mut input =
+        settings.chain(Produced::new(|out: &mut Vec<u8>| Ok(parts.next().map(|part| *out = part).is_some())));
+    let mut printed = Ok(Contents::default());
+    let mut reader = |text: &mut dyn Read| printed = answers(&mut BufReader::with_capacity(PIPE_BYTES, text));
+    let finished = worker.run_into(Input::Stream(&mut input), Some(interrupt), Some(&mut reader));
+    let finished = finished.map_err(|error| io::Error::other(chain(&error)))?;
+    if finished.is_success() {
+        printed
+    } else {
+        Err(io::Error::other(format!("psql {}", finished.describe())))
+    }
+}
+
+fn answers(text: &mut dyn BufRead) -> io::Result<Contents> {
+    let mut all = Contents::default();
+    while !text.fill_buf()?.is_empty() {
+        all.absorb(postgres::read(text)?);
+    }
+    Ok(all)
+}
+
+struct Parts<R> {
+    text: R,
+    /// The statement whose rows are being read.
+    copy: Option<Vec<u8>>,
+}
+
+impl<R: BufRead> Parts<R> {
+    fn deal(&mut self, turns: Sender<Turn>, has_failed: &AtomicBool) -> io::Result<()> {
+        let mut dealt_bytes = 0;
+        while !has_failed.load(Ordering::Relaxed) {
+            let (mut part, (turn, taken)) = (self.read()?, bounded(0));
+            if part.is_empty() || turns.send(taken).is_err() {
+                break;
+            }
+            loop {
+                dealt_bytes += part.len();
+                if turn.send(part).is_err() || self.copy.is_none() || dealt_bytes > ORDERED_BYTES {
+                    break;
+                }
+                part = self.read()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whole statements, up to the next entry at most; none at the end of the text.
+    fn read(&mut self) -> io::Result<Vec<u8>> {
+        let mut part = self.copy.clone().unwrap_or_default();
+        while part.len() < PART_BYTES {
+            let start = part.len();
+            if self.text.read_until(b'\n', &mut part)? == 0 {
+                return if self.copy.is_none() { Ok(part) } else { Err(io::ErrorKind::UnexpectedEof.into()) };
+            }
+            let line = &part[start..];
+            if self.copy.is_some() {
+                self.copy.take_if(|_| line == END_OF_ROWS);
+            } else if line.starts_with(ENTRY) {
+                break;
+            } else if line == b"SET transaction_timeout = 0;\n" {
+                // Older servers do not know it, and newer ones get it as an option.
+                part.truncate(start);
+            } else if !line.starts_with(b"--") {
+                let mut statement = part.split_off(start);
+                statement.pop();
+                postgres::complete(&mut self.text, &mut statement)?;
+                statement.push(b'\n');
+                part.extend_from_slice(&statement);
+                self.copy = statement.starts_with(b"COPY ").then_some(statement);
+            }
+        }
+        part.extend(self.copy.iter().flat_map(|_| END_OF_ROWS));
+        Ok(part)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_row_is_in_one_part_whatever_it_looks_like() {
+        let rows: String = (0..2000).map(|n| format!("-- Data for Name: '{n:10000}\n")).collect();
+        let text = format!(
+            "COPY public.\"a\nb\" (x) FROM stdin;\n{rows}\\.\n-- Data for Name: c\nCOPY public.c (x) FROM stdin;\n1\n\\.\n"
+        );
+        let sums =
+            |text: &[u8]| postgres::read(&mut &[text, postgres::END.as_bytes(), b"\n"].concat()[..]).unwrap();
+        let (mut parts, mut all) = (Parts { text: text.as_bytes(), copy: None }, Contents::default());
+        (0..4).for_each(|_| all.absorb(sums(&parts.read().unwrap())));
+        assert!(parts.read().unwrap().is_empty());
+        assert_eq!(all, sums(text.as_bytes()));
+        assert!(Parts { text: &text.as_bytes()[..50_000], copy: None }.read().is_err());
+    }
+}

@@ -1,0 +1,91 @@
+# shellcheck shell=bash disable=SC2034,SC2154 # It shares its variables with `run`.
+# MariaDB and MySQL for `run`. The managed server is imitated: a binary log, and an administrator without SUPER.
+
+cells=({superuser,admin,owner}:none)
+socket=/mnt/server/socket
+
+sql() { mysql --no-defaults -NB --default-character-set=utf8mb4 -S $socket -u root <<< "$1"; }
+
+as_account() {
+  local login=(-u root)
+  [ "$account" = superuser ] || login=(-u "$account" -psesame)
+  "$1" --no-defaults -S $socket "${login[@]}" "${@:2}"
+}
+
+start_server() {
+  local server=$bin/mysqld options=(--no-defaults --user=nobody --datadir=/mnt/server/data --tmpdir=/mnt/server)
+  install -d -o nobody /mnt/server
+  if [ -x "$bin/mariadb-install-db" ]; then
+    server=/usr/sbin/mariadbd
+    mariadb-install-db "${options[@]}" --skip-test-db
+  else
+    "$server" "${options[@]}" --initialize-insecure
+  fi &> server.log
+  "$server" "${options[@]}" --socket=$socket --skip-networking --loose-mysqlx=OFF --log-bin --log-bin-trust-function-creators &> server.log &
+  await sql 'SELECT 1'
+  sql "CREATE USER owner@localhost IDENTIFIED BY 'sesame', admin@localhost IDENTIFIED BY 'sesame', rdsadmin@localhost;
+    GRANT ALL ON shop.* TO owner@localhost; GRANT ALL ON *.* TO rdsadmin@localhost WITH GRANT OPTION;
+    GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, RELOAD, PROCESS, REFERENCES, INDEX, ALTER, SHOW DATABASES, CREATE TEMPORARY TABLES,
+      LOCK TABLES, EXECUTE, REPLICATION SLAVE, REPLICATION CLIENT, CREATE VIEW, SHOW VIEW, CREATE ROUTINE, ALTER ROUTINE, CREATE USER,
+      EVENT, TRIGGER ON *.* TO admin@localhost WITH GRANT OPTION"
+}
+
+prepare() {
+  sql 'DROP DATABASE IF EXISTS shop'
+  [ "$1" != missing ] || return 0
+  sql 'CREATE DATABASE shop CHARACTER SET utf8mb4'
+  [ "$1" != empty ] || return 0
+  as_account mysql --default-character-set=utf8mb4 shop 2> log <<'SQL'
+CREATE TABLE customer (id INT AUTO_INCREMENT PRIMARY KEY, boss INT, age INT, CHECK (age >= 0), KEY own (boss),
+  FOREIGN KEY (boss) REFERENCES customer (id) ON DELETE SET NULL);
+CREATE TABLE `größe of an order` (id INT PRIMARY KEY, customer INT, note TEXT, KEY own (customer), CONSTRAINT short CHECK (note <> 'a, b'),
+  CONSTRAINT buyer FOREIGN KEY (customer) REFERENCES customer (id) ON UPDATE CASCADE);
+CREATE TABLE log (id INT, KEY own (id));
+CREATE TABLE old (id INT, KEY (id)) ENGINE = MyISAM;
+INSERT INTO old VALUES (2), (1);
+CREATE TABLE bulk (id INT PRIMARY KEY, body TEXT, at TIMESTAMP DEFAULT '2020-01-01');
+INSERT INTO customer VALUES (1, NULL, 7), (2, 1, 8);
+INSERT INTO `größe of an order` VALUES (1, 2, 'COMMIT; 🙂');
+INSERT INTO bulk (id, body) WITH RECURSIVE r(n) AS (SELECT 1 UNION SELECT n + 1 FROM r WHERE n < 900) SELECT n, REPEAT(n, 2500) FROM r;
+/*M! CREATE SEQUENCE ticket */;
+/*M! CREATE TABLE queue (id INT DEFAULT NEXTVAL(ticket)) */;
+CREATE TRIGGER noted AFTER INSERT ON customer FOR EACH ROW INSERT INTO log VALUES (NEW.id);
+CREATE FUNCTION seven() RETURNS INT DETERMINISTIC RETURN 7;
+CREATE PROCEDURE tidy() DELETE FROM log;
+CREATE VIEW young AS SELECT id FROM customer WHERE age = seven();
+CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' DO CALL tidy();
+SQL
+  [ "$1" = filled ] || change
+}
+
+is_expected() { true; }
+change() { sql 'INSERT INTO shop.customer (age) VALUES (9)'; }
+hold() { sql 'BEGIN; SELECT * FROM shop.customer; DO SLEEP(1)' > /dev/null & }
+is_idle() { ! pgrep -x 'sh|mysql|mariadb' && [ "$(sql 'SHOW PROCESSLIST' | grep -c Query)" = 1 ]; }
+leftovers() { sql "SHOW DATABASES LIKE '%lifeboat%'; SHOW TABLES FROM shop LIKE '%lifeboat%'"; }
+
+# A killed load may leave tables of its own.
+state() {
+  local ignored
+  mapfile -t ignored < <(leftovers | sed 's/^/--ignore-table=shop./')
+  mysqldump --no-defaults -S $socket -u root --skip-comments --routines --events --loose-set-gtid-purged=OFF "${ignored[@]}" -B shop 2> /dev/null |
+    sed 's/ *\*\/;;$//; /^ *$/d; s/ *$//' | fold -w 200
+}
+
+stock_dump() { as_account mysqldump --no-tablespaces --routines --events --loose-set-gtid-purged=OFF -B shop > dump; }
+stock_load() { as_account mysql < dump; }
+
+more_cases() {
+  sql 'UPDATE shop.customer SET age = 0'
+  { restore --table customer --replace && is_as saved; } || fault 'a single table'
+  [ "$account" = owner ] || return 0
+  if [ -x "$bin/mysqld" ]; then
+    sql 'SET GLOBAL log_bin_trust_function_creators = 0' && change && state > used
+    { ! restore --replace && grep -q 'trigger noted' log && is_as used; } || fault 'a trigger that cannot be created'
+    sql 'SET GLOBAL log_bin_trust_function_creators = 1'
+    { lifeboat backup files &> log && restore --replace && is_as used && [ -z "$(leftovers)" ]; } || fault 'a backup after a refusal'
+  fi
+  # shellcheck disable=SC2016
+  state | sed 's/`owner`@/`admin`@/' > saved
+  { restore --to admin@$socket --password-file files/password --replace && grep -q 'may not set DEFINER' log && is_as saved; } || fault 'another definer'
+}

@@ -1,0 +1,75 @@
+# shellcheck shell=bash disable=SC2034,SC2154 # It shares its variables with `run`.
+# PostgreSQL for `run`. The managed server is imitated: a database that is closed, and an administrator who is no superuser.
+
+cells=({superuser,admin,owner}:{contrib,postgis,pg_cron})
+owned=$(cat "$(dirname "$0")/../suite/postgres_zoo/owned.sql")
+socket=/mnt/server
+
+sql() { PGOPTIONS='-c client_min_messages=error' psql -XqAt -v ON_ERROR_STOP=1 -h $socket -U postgres -d "$1" <<< "$2"; }
+as_account() { PGPASSWORD=sesame "$1" -h $socket -U "${account/superuser/postgres}" "${@:2}"; }
+control() { runuser -u postgres -- pg_ctl -s -w -D $socket/data -l $socket/log -o "-k $socket -c fsync=off -c listen_addresses= ${2:-}" "$1"; }
+
+start_server() {
+  install -d -o postgres $socket
+  runuser -u postgres -- initdb -N -A trust -E UTF8 --locale=C -D $socket/data > /dev/null
+  printf '%s\n' 'local all postgres trust' 'local shop owner,guest md5' 'local all admin md5' > $socket/data/pg_hba.conf
+  control start
+  sql postgres "CREATE DATABASE rdsadmin; REVOKE ALL ON DATABASE rdsadmin FROM PUBLIC;
+    CREATE USER admin CREATEDB CREATEROLE PASSWORD 'sesame' IN ROLE pg_monitor; ALTER DATABASE postgres OWNER TO admin;
+    SET ROLE admin; CREATE USER owner PASSWORD 'sesame'; GRANT owner TO admin; CREATE USER guest PASSWORD 'sesame';"
+}
+
+# The superuser provides the extension, as a provider does.
+prepare() {
+  local preloaded=
+  [ "$extension" != pg_cron ] || preloaded=pg_cron
+  [ "$(sql postgres 'SHOW shared_preload_libraries')" = "$preloaded" ] ||
+    control restart "-c shared_preload_libraries=$preloaded -c cron.database_name=shop"
+  sql postgres 'DROP DATABASE IF EXISTS shop (FORCE)'
+  [ "$1" != missing ] || return 0
+  sql postgres 'CREATE DATABASE shop OWNER owner'
+  sql shop "$(case $extension in
+    postgis) echo 'CREATE EXTENSION postgis' ;;
+    pg_cron) echo 'CREATE EXTENSION pg_cron; GRANT USAGE ON SCHEMA cron TO owner; GRANT SELECT ON ALL SEQUENCES IN SCHEMA cron TO owner' ;;
+  esac)"
+  [ "$1" != empty ] || return 0
+  sql shop "SET ROLE owner; ${owned/now()/\'2020-01-01Z\'}
+    CREATE TABLE bulk AS SELECT n, md5(n::text) FROM generate_series(1, 20000) n; $(case $extension in
+    contrib) echo "CREATE EXTENSION hstore; CREATE EXTENSION pg_trgm; CREATE TABLE tags AS SELECT 'a=>b'::hstore;
+      CREATE INDEX ON words USING gin (column1 gin_trgm_ops)" ;;
+    postgis) echo 'CREATE TABLE places AS SELECT st_point(1, 2, 4326) AS at; CREATE INDEX ON places USING gist (at)' ;;
+    pg_cron) echo "SET ROLE ${account/superuser/owner}; SELECT cron.schedule('0 3 30 2 *', 'VACUUM')" ;;
+  esac)" > /dev/null
+  [ "$1" = filled ] || change
+}
+
+# Only a superuser creates PostGIS and pg_cron, and loads the jobs of that.
+is_expected() { case $cell:$1 in superuser:* | admin:contrib:*) ;; *:missing | *:pg_cron:empty) false ;; esac; }
+change() { sql shop "INSERT INTO words VALUES ('later')"; }
+hold() { as_account psql -X -d shop -c 'SELECT pg_sleep(600) FROM words' &> /dev/null & }
+is_idle() { ! pgrep -x 'sh|psql|pg_restore'; }
+leftovers() { sql postgres "SELECT datname FROM pg_database WHERE datname ~ 'lifeboat'"; }
+state() { pg_dump -h $socket -U postgres --create shop | grep -Ev '^\\(un)?restrict '; }
+stock_dump() { as_account pg_dump -Fc --enable-row-security shop > dump; }
+
+# pg_restore goes on after errors, so only the result counts.
+stock_load() {
+  case $1 in
+    missing) as_account pg_restore --create -d postgres dump ;;
+    empty) as_account pg_restore -d shop dump ;;
+    used) as_account pg_restore --clean --if-exists -d shop dump ;;
+  esac || true
+}
+
+more_cases() {
+  [ "$extension" = contrib ] || return 0
+  # The first has a materialized view. The live database's default privileges must not apply to the second.
+  sql shop 'UPDATE orders SET sum = 0; DROP TABLE bulk'
+  { restore --table orders --replace && grep -q 'only the rows' log && restore --table bulk && is_as saved; } || fault 'single tables'
+  [ "$account" = owner ] || return 0
+  sql postgres 'DROP DATABASE shop (FORCE); CREATE DATABASE shop OWNER guest'
+  sed -i -E 's/(OWNER TO|Owner:|FOR ROLE) owner/\1 guest/' saved
+  sed -i '/DEFAULT PRIVILEGES/d; /^--/d; /^$/d' saved
+  { restore --to guest@$socket --password-file files/password && grep -q 'now owns' log &&
+    state | sed '/^--/d; /^$/d' | diff saved - >> log; } || fault 'another owner'
+}

@@ -1,0 +1,109 @@
+# shellcheck shell=bash
+# Steps on a stock Debian, for stock.rs. The first sets it up.
+set -eux -o pipefail
+cd /
+version=$(ls /usr/lib/postgresql)
+data=/var/lib/postgresql/$version/main copy=/var/lib/postgresql/copy bin=/usr/lib/postgresql/$version/bin
+ln -sf /shared/lifeboat /usr/local/bin/
+
+sql() { runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 -p "${port:-5432}" <<< "$1"; }
+is() { [ "$(sql "$1")" = "$2" ]; }
+await() { for _ in {1..900}; do "$@" && return; sleep 0.1; done; false; }
+add() { sql 'INSERT INTO ledger DEFAULT VALUES; SELECT pg_switch_wal()'; }
+flush() { await is "SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name ~ 'ready'" 0; }
+server() { systemctl "$1" "postgresql@$version-main"; }
+ends() { local status=0; lifeboat "${@:2}" &> /run/said || status=$?; cat /run/said; [ $status = "$1" ]; }
+says() { for words; do grep -qF -e "$words" /run/said; done; }
+start() { eval "$(sed -n 's/^start it with: //p' /run/said)" > /dev/null; }
+discard() { runuser -u postgres -- "$bin/pg_ctl" -D $copy -m immediate stop; rm -r $copy; }
+copy_has() { start; port=5433 is 'SELECT count(*) FROM ledger' "$1"; discard; }
+
+setup_offers_it_for_a_large_cluster() {
+  server stop
+  runuser -u postgres -- "$bin/pg_checksums" -e -D "$data"
+  pg_conftool set logging_collector on
+  server start
+  sql 'CREATE TABLE ledger (id serial); CREATE TABLE still AS SELECT 1 AS n'
+  hostname | tee /shared/host > /srv/file
+  truncate -s 11G "$data/base/1/large"
+  LIFEBOAT_CONFIG=/run/try/lifeboat.toml LIFEBOAT_STATE_DIR=/run/try/state ends 0 setup --yes --repo /run/try/repo --dump-databases --schedule never --no-kit /srv
+  says '--point-in-time 14d'
+  rm "$data/base/1/large"
+  ends 0 setup --yes --repo /shared/repo --identity /shared/identity --point-in-time 14d --schedule never --no-kit /srv
+}
+
+a_quiet_moment_before_a_later_backup_is_reached() {
+  add
+  quiet=$(sql 'SELECT now()')
+  ends 0 backup files
+  ends 0 database restore postgres --at "$quiet" --to $copy
+  copy_has 1
+  ends 2 database restore postgres --at "$(sql 'SELECT now()')" --to $copy
+}
+
+a_backup_from_another_host_counts() {
+  sql "ALTER USER postgres PASSWORD 'sesame'"
+  printf '%s\n' "[repository.main]" "url = '/shared/repo'" "identity_file = '/shared/identity'" '[job.far]' "host = 'far'" '[[job.far.database]]' \
+    "name = 'far'" "engine = 'postgres'" "host = '127.0.0.1'" "user = 'postgres'" "password_command = 'echo sesame'" "point_in_time = '1d'" > /run/far.toml
+  unshare -m sh -c 'mount -t tmpfs none /var/lib/postgresql; lifeboat backup --config /run/far.toml --state-dir /run/far far'
+  add && flush
+  ends 0 database restore latest@far far --at latest --to $copy --run-as postgres
+  copy_has 2
+}
+
+a_standby_catches_up_without_its_primary() {
+  ends 0 database restore postgres --standby --to $copy --set primary_conninfo=host=/nowhere
+  add && flush
+  start
+  port=5433 await is 'SELECT count(*) FROM ledger' 3
+  port=5433 sql 'ALTER SYSTEM SET archive_command = false; SELECT pg_reload_conf(); SELECT pg_promote()'
+  [ ! -e $copy/pgsql_tmp.lifeboat-standby ]
+  discard
+}
+
+the_limit_leaves_a_gap_that_status_reports() {
+  sed -i '/^point_in_time/a waiting_wal_limit = "32MiB"' /etc/lifeboat/lifeboat.toml
+  ends 0 wal setup --apply
+  mv /shared/repo /shared/away
+  for _ in 1 2 3 4; do add; done
+  await is "SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name ~ 'ready'" 2
+  ends 5 status
+  says waiting_wal_limit
+  mv /shared/away /shared/repo
+  sed -i '/^waiting_wal_limit/d' /etc/lifeboat/lifeboat.toml
+  ends 0 wal setup --apply
+  ends 0 backup files
+  ends 0 status
+}
+
+back_up_a_rotten_page() {
+  file=$data/$(sql "SELECT pg_relation_filepath('still')")
+  server stop
+  echo rot | dd of="$file" bs=1 seek=8185 conv=notrunc
+  server start
+  ends 3 backup files
+}
+
+a_recovery_in_place_passes_over_a_faulty_backup_and_names_what_is_gone() {
+  back_up_a_rotten_page
+  for way in --delta --verbose; do
+    sql "SELECT pg_create_physical_replication_slot('spare'); ALTER SYSTEM SET work_mem = '9MB'; DO \$\$BEGIN RAISE LOG 'before $way'; END\$\$"
+    pg_conftool set random_page_cost 2
+    add && flush
+    server stop
+    ends 0 database restore postgres --at latest --replace $way
+    says 'so this starts from' 'anew: spare' "has not: random_page_cost = '2', work_mem = '9MB'"
+    grep -r "before $way" "$data/log"
+    start
+    is 'TABLE still' 1
+  done
+  ends 0 backup files
+  back_up_a_rotten_page
+  add && flush
+}
+
+a_rescue_stops_the_empty_server_of_the_package() {
+  systemctl start postgresql
+  ends 3 rescue "$(cat /shared/host)" --repo /shared/repo --identity /shared/identity --target / --confirm "$(hostname)"
+  await is 'SELECT count(*), (TABLE still) FROM ledger' '10|1'
+}
