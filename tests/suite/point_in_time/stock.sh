@@ -5,6 +5,9 @@ cd /
 version=$(ls /usr/lib/postgresql)
 data=/var/lib/postgresql/$version/main copy=/var/lib/postgresql/copy bin=/usr/lib/postgresql/$version/bin
 ln -sf /shared/lifeboat /usr/local/bin/
+export LIFEBOAT_CONFIG=/etc/lifeboat/lifeboat.toml
+# The units of processes are told by their control groups.
+lifeboat() { nsenter -t 1 -C lifeboat "$@"; }
 
 sql() { runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 -p "${port:-5432}" <<< "$1"; }
 is() { [ "$(sql "$1")" = "$2" ]; }
@@ -17,10 +20,11 @@ says() { for words; do grep -qF -e "$words" /run/said; done; }
 start() { eval "$(sed -n 's/^start it with: //p' /run/said)" > /dev/null; }
 discard() { runuser -u postgres -- "$bin/pg_ctl" -D $copy -m immediate stop; rm -r $copy; }
 copy_has() { start; port=5433 is 'SELECT count(*) FROM ledger' "$1"; discard; }
+# The directories of the image cannot be renamed.
+install_cluster() { pg_dropcluster --stop "$version" main; pg_createcluster "$version" main -- --data-checksums --no-sync; }
 
 setup_offers_it_for_a_large_cluster() {
-  server stop
-  runuser -u postgres -- "$bin/pg_checksums" -e -D "$data"
+  install_cluster
   pg_conftool set logging_collector on
   server start
   sql 'CREATE TABLE ledger (id serial); CREATE TABLE still AS SELECT 1 AS n'
@@ -29,7 +33,7 @@ setup_offers_it_for_a_large_cluster() {
   LIFEBOAT_CONFIG=/run/try/lifeboat.toml LIFEBOAT_STATE_DIR=/run/try/state ends 0 setup --yes --repo /run/try/repo --dump-databases --schedule never --no-kit /srv
   says '--point-in-time 14d'
   rm "$data/base/1/large"
-  ends 0 setup --yes --repo /shared/repo --identity /shared/identity --point-in-time 14d --schedule never --no-kit /srv
+  ends 0 setup --yes --repo /shared/repo --identity /shared/identity --point-in-time 14d --exclude spare --schedule never --no-kit /srv
 }
 
 a_quiet_moment_before_a_later_backup_is_reached() {
@@ -95,7 +99,7 @@ a_recovery_in_place_passes_over_a_faulty_backup_and_names_what_is_gone() {
     says 'so this starts from' 'anew: spare' "has not: random_page_cost = '2', work_mem = '9MB'"
     grep -r "before $way" "$data/log"
     start
-    is 'TABLE still' 1
+    is 'SELECT n, (SELECT count(*) FROM pg_replication_slots) FROM still' '1|0'
   done
   ends 0 backup files
   back_up_a_rotten_page
@@ -103,7 +107,9 @@ a_recovery_in_place_passes_over_a_faulty_backup_and_names_what_is_gone() {
 }
 
 a_rescue_stops_the_empty_server_of_the_package() {
-  systemctl start postgresql
+  install_cluster
+  systemctl restart postgresql
+  await is "SELECT 1" 1
   ends 3 rescue "$(cat /shared/host)" --repo /shared/repo --identity /shared/identity --target / --confirm "$(hostname)"
   await is 'SELECT count(*), (TABLE still) FROM ledger' '10|1'
 }

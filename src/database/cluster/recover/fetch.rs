@@ -6,6 +6,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::restore::source::Origin;
 use crate::base::budget::Budget;
 use crate::base::error_kind::ErrorKind;
 use crate::browse::cat::cat;
@@ -302,8 +303,10 @@ fn restore(
         options = options.from_afar(Budget::of_process());
     }
     let source = RepositorySource::new(reading.repository)?;
+    // A restore deletes only within the sources, and those of a job that also saves files lie elsewhere.
+    let origin = Origin { sources: vec![supply.dump.path.clone()], missing: Vec::new(), ..origin_of(supply.snapshot)? };
     let planned =
-        plan(&source, &origin_of(supply.snapshot)?, &options, *guards, reading.monitor, reading.interrupt)?;
+        plan(&source, &origin, &options, *guards, reading.monitor, reading.interrupt)?;
     let summary = execute(&source, &planned, &options, reading.monitor, reading.interrupt)?;
     let first = summary.failed.iter().chain(&summary.refusals).next();
     match first.zip(summary.kind()) {

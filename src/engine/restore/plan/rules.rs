@@ -20,7 +20,10 @@ impl Walk<'_> {
     /// Reads the rules stored in the snapshot, if anything may be deleted.
     pub(in crate::restore) fn load_rules(&mut self) -> Result<(), RestoreError> {
         if self.options.delete {
-            let rules = self.source.each_entry(&self.origin.root, &mut |_| Ok(()))?.rules.unwrap_or_default();
+            let rules = self.source.each_entry(&self.origin.root, &mut |_| Ok(()))?.rules;
+            // They have not applied to what is attached, such as the files of a cluster.
+            let has_files = self.sources.iter().any(|source| !source.starts_with("/.lifeboat/"));
+            let rules = rules.filter(|_| has_files).unwrap_or_default();
             let wrong = |error| SourceError::damage(format!("the snapshot's rules cannot be used: {error}"));
             self.rules = Some(rules.compile().map_err(wrong)?);
         }
