@@ -75,6 +75,10 @@ impl Note {
         let Some((names, dir)) = dir.and_then(|dir| Some((waiting(&dir).ok()?, dir))) else {
             return self.health;
         };
+        // The repository takes ten minutes to tell such a gap from segments that are on their way.
+        if self.health.gaps.is_empty() {
+            self.health.gaps.extend(self.bases.first().and_then(|base| dropped_after(&dir, base)));
+        }
         if let Some(name) = self.bases.last().and_then(|base| dropped_after(&dir, base)) {
             self.health.is_broken = true;
             self.health.flaw =

@@ -79,6 +79,8 @@ more_cases() {
   sql 'UPDATE shop.customer SET age = 0'
   { restore --table customer --replace && is_as saved; } || fault 'a single table'
   [ "$account" = owner ] || return 0
+  sql 'ALTER USER owner@localhost WITH MAX_USER_CONNECTIONS 5'
+  { restore --replace --jobs 16 && is_as saved; } || fault 'a limit on connections'
   if [ -x "$bin/mysqld" ]; then
     sql 'SET GLOBAL log_bin_trust_function_creators = 0' && change && state > used
     { ! restore --replace && grep -q 'trigger noted' log && is_as used; } || fault 'a trigger that cannot be created'

@@ -7,7 +7,7 @@ socket=/mnt/server
 
 sql() { PGOPTIONS='-c client_min_messages=error' psql -XqAt -v ON_ERROR_STOP=1 -h $socket -U postgres -d "$1" <<< "$2"; }
 as_account() { PGPASSWORD=sesame "$1" -h $socket -U "${account/superuser/postgres}" "${@:2}"; }
-control() { runuser -u postgres -- pg_ctl -s -w -D $socket/data -l $socket/log -o "-k $socket -c fsync=off -c listen_addresses= ${2:-}" "$1"; }
+control() { runuser -u postgres -- pg_ctl -s -w -D $socket/data -l $socket/log -o "-k $socket -c fsync=off -c wal_level=logical -c listen_addresses= ${2:-}" "$1"; }
 
 start_server() {
   install -d -o postgres $socket
@@ -66,7 +66,11 @@ more_cases() {
   # The first has a materialized view. The live database's default privileges must not apply to the second.
   sql shop 'UPDATE orders SET sum = 0; DROP TABLE bulk'
   { restore --table orders --replace && grep -q 'only the rows' log && restore --table bulk && is_as saved; } || fault 'single tables'
-  [ "$account" = owner ] || return 0
+  if [ "$account" != owner ]; then
+    sql shop "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')" > /dev/null
+    { restore --replace && grep -q 'anew: feed' log; } || fault 'a replication slot'
+    return
+  fi
   sql postgres 'DROP DATABASE shop (FORCE); CREATE DATABASE shop OWNER guest'
   sed -i -E 's/(OWNER TO|Owner:|FOR ROLE) owner/\1 guest/' saved
   sed -i '/DEFAULT PRIVILEGES/d; /^--/d; /^$/d' saved

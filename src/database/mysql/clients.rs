@@ -54,12 +54,13 @@ impl Clients<'_> {
 
     /// The number of connections to use. Half of an account's limit is left to its application.
     pub fn count(self, asked: Option<u16>) -> io::Result<usize> {
-        if let Some(count) = asked {
-            return Ok(count.into());
+        if asked == Some(1) {
+            return Ok(1);
         }
+        let most = asked.map_or(cpus().min(JOBS_MAX), usize::from).max(1);
         let half = self
             .ask("SELECT IF(@@max_user_connections > 0, @@max_user_connections, @@max_connections) DIV 2")?;
-        Ok(half.concat().concat().parse().unwrap_or(1).clamp(1, cpus().min(JOBS_MAX)))
+        Ok(half.concat().concat().parse().unwrap_or(1).clamp(1, most))
     }
 
     /// Runs all of `sql`, whatever fails, and passes errors and marks to `each` as they come. Fails unless the end is reached.

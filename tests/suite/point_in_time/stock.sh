@@ -78,6 +78,7 @@ the_limit_leaves_a_gap_that_status_reports() {
   ends 0 wal setup --apply
   ends 0 backup files
   ends 0 status
+  tr -s ' \n' ' ' < /run/said | grep 'with 1 gap'
 }
 
 back_up_a_rotten_page() {
@@ -108,6 +109,7 @@ a_recovery_in_place_passes_over_a_faulty_backup_and_names_what_is_gone() {
 
 a_rescue_stops_the_empty_server_of_the_package() {
   install_cluster
+  unset LIFEBOAT_CONFIG
   systemctl restart postgresql
   await is "SELECT 1" 1
   ends 3 rescue "$(cat /shared/host)" --repo /shared/repo --identity /shared/identity --target / --confirm "$(hostname)"

@@ -6,7 +6,6 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::restore::source::Origin;
 use crate::base::budget::Budget;
 use crate::base::error_kind::ErrorKind;
 use crate::browse::cat::cat;
@@ -27,6 +26,7 @@ use crate::restore::execute::execute;
 use crate::restore::options::{Overwrite, OwnerMode, RestoreOptions, literal_pattern};
 use crate::restore::plan::plan;
 use crate::restore::repository::{RepositorySource, origin_of};
+use crate::restore::source::Origin;
 use crate::sys::command::Input;
 use crate::sys::owner::Owner;
 use crate::sys::process;
@@ -304,9 +304,12 @@ fn restore(
     }
     let source = RepositorySource::new(reading.repository)?;
     // A restore deletes only within the sources, and those of a job that also saves files lie elsewhere.
-    let origin = Origin { sources: vec![supply.dump.path.clone()], missing: Vec::new(), ..origin_of(supply.snapshot)? };
-    let planned =
-        plan(&source, &origin, &options, *guards, reading.monitor, reading.interrupt)?;
+    let origin = Origin {
+        sources: vec![supply.dump.path.clone()],
+        missing: Vec::new(),
+        ..origin_of(supply.snapshot)?
+    };
+    let planned = plan(&source, &origin, &options, *guards, reading.monitor, reading.interrupt)?;
     let summary = execute(&source, &planned, &options, reading.monitor, reading.interrupt)?;
     let first = summary.failed.iter().chain(&summary.refusals).next();
     match first.zip(summary.kind()) {

@@ -26,4 +26,6 @@ END
   tries=$((tries + 1))
   case $tries:$said in ?:*55006*) sleep 0.3 ;; *) fail 1 "$said" ;; esac
 done
-drop_all "$old"
+slots=$(echo "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE database = :'old'" | sql "$lobby" -v "old=$old")
+drop_all "$old" || exit 1
+[ -z "$slots" ] || remark "these replication slots are gone with the replaced database; set up their consumers anew: $slots"
