@@ -12,16 +12,16 @@ cargo build
 program=$(realpath "${CARGO_TARGET_DIR:-target}/debug/lifeboat")
 long=(LIFEBOAT_TEST_{CAMPAIGN=1,COLLECT_RUNS=300,CHAOS_RUNS=100,SECTORS=400,ATTACKS=50,HISTORIES=20,SEEDS=10,LIFE_ROUNDS=10})
 
-# PostGIS and pg_cron for both versions of PostgreSQL. conda-forge has no pg_cron, so PG_CRON_SOURCE names its source, 1.6.7 or later.
+# `loads` runs only if it is named. Install Debian's PostGIS for it, and remove that afterwards: it overfills the system tests' images.
+# This gives PostgreSQL 18 both extensions. conda-forge has no pg_cron, so PG_CRON_SOURCE names its source, 1.6.7 or later.
 extensions() {
-  compgen -G '/usr/lib/postgresql/*/lib/postgis-3.so' >/dev/null || apt-get install -y -q --no-install-recommends postgresql-postgis
   conda POSTGIS_18 postgis-18 postgres postgis postgresql=18
   [ ! -e "$POSTGIS_18/../lib/pg_cron.so" ] || return 0
   echo '#include <locale.h>' >"$POSTGIS_18/../include/xlocale.h"
   make -C "${PG_CRON_SOURCE:?}" PG_CONFIG="$POSTGIS_18/pg_config" CC=gcc CFLAGS='-O1 -fPIC -w' with_llvm=no install
 }
 
-[ $# -gt 0 ] || set -- tests system converge rules ledger machines journeys year disks buckets loads
+[ $# -gt 0 ] || set -- tests system converge rules ledger machines journeys year disks buckets
 failed=()
 for campaign; do
   case $campaign in
