@@ -17,3 +17,5 @@ ln -sf ../task.service multi-user.target.wants
 ln -sf ../name.socket sockets.target.wants
 # An emulated processor that shares its core needs longer than systemd waits.
 printf '%s\n' '[Manager]' DefaultTimeoutStartSec=600 DefaultDeviceTimeoutSec=600 > ../system.conf.d/slow.conf
+# On such a processor logind may fail all the same, and leave one of two equal systems "degraded". Nobody logs in here.
+ln -sf /dev/null systemd-logind.service

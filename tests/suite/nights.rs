@@ -10,12 +10,21 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use tempfile::{NamedTempFile, TempPath};
+
 use crate::program::{Run, finish};
 use crate::servers::are_there;
 
 /// Boots a copy of the system `$2`; `$1` is the directory that it shares with the tests.
+///
+/// Each gets its own control group, which the link `$3` names. In a shared one, a machine that stops a service also kills
+/// that service in the others. nspawn gives a container the kind of control groups that it sees itself.
 const BOOT: &str = "
 set -e
+groups=$(findmnt --types cgroup2 --noheadings --first-only --output TARGET)
+ln -sf \"$(mktemp -d -p \"$groups\" lifeboat-XXXXXXXX)\" \"$3\"
+echo 0 > \"$3/cgroup.procs\"
+mount --bind \"$groups\" /sys/fs/cgroup
 mount -t tmpfs -o mode=755 none /mnt
 mkdir /mnt/upper /mnt/work /mnt/root
 mount -t overlay -o lowerdir=\"$2\",upperdir=/mnt/upper,workdir=/mnt/work none /mnt/root
@@ -40,20 +49,23 @@ pub struct Machine {
     nspawn: Child,
     /// Its first process.
     init: String,
+    /// A link to its control group.
+    group: TempPath,
 }
 
 impl Machine {
     /// Boots one; `None` where the system cannot boot containers, which is said.
     pub fn boot(shared: &Path) -> Option<Self> {
         let debian = crate::skip::tool("LIFEBOAT_TEST_DEBIAN", "a stock Debian")?;
+        let group = NamedTempFile::new().unwrap().into_temp_path();
         let mut command = Command::new("unshare");
         command
             .args(["--mount", "--propagation", "private", "bash", "-c", BOOT, "boot"])
-            .args([shared, &debian]);
+            .args([shared, &debian, &group]);
         let log = fs::File::create(shared.join("boot.log")).unwrap();
         let output = (log.try_clone().unwrap(), log);
         let nspawn = command.stdin(Stdio::null()).stdout(output.0).stderr(output.1).spawn().unwrap();
-        let mut machine = Self { nspawn, init: String::new() };
+        let mut machine = Self { nspawn, init: String::new(), group };
         let begun = Instant::now();
         while !machine.is_up() {
             let has_ended = machine.nspawn.try_wait().unwrap().is_some();
@@ -115,6 +127,13 @@ impl Drop for Machine {
         }
         let _ = self.nspawn.kill();
         let _ = self.nspawn.wait();
+        let Ok(group) = fs::read_link(&self.group) else { return };
+        let begun = Instant::now();
+        while group.exists() && begun.elapsed() < BOOT_LIMIT {
+            let _ = fs::write(group.join("cgroup.kill"), "1");
+            thread::sleep(Duration::from_millis(100));
+            let _ = Command::new("find").arg(&group).args(["-type", "d", "-delete"]).output();
+        }
     }
 }
 
