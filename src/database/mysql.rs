@@ -142,6 +142,12 @@ impl Source {
             caveats::record(into, sink, &format!("{why} rounds FLOAT to six digits"), &delicate.rounded);
             let what = format!("{why} changes characters that have no equal in Unicode");
             caveats::record(into, sink, &what, &delicate.converted);
+            if reach.is_mixed() && !reach.is_mariadb() {
+                let what = format!(
+                    "{why} is MariaDB's, so MySQL will refuse the rows that have these generated columns"
+                );
+                caveats::record(into, sink, &what, &self.generated(reach.client, schemas)?);
+            }
         }
         let mut words = vec!["--skip-triggers", "--skip-routines", "--skip-events", "--no-create-db"];
         let has_log = reach.has_log && !reach.is_mixed();

@@ -69,7 +69,7 @@ state() {
   local ignored
   mapfile -t ignored < <(leftovers | sed 's/^/--ignore-table=shop./')
   mysqldump --no-defaults -S $socket -u root --skip-comments --routines --events --loose-set-gtid-purged=OFF "${ignored[@]}" -B shop 2> /dev/null |
-    sed 's/ *\*\/;;$//; /^ *$/d; s/ *$//' | fold -w 200
+    sed '/^(/b; /^INSERT /b; s/ *\*\/;;$//; /^ *$/d; s/ *$//' | fold -w 200
 }
 
 stock_dump() { as_account mysqldump --no-tablespaces --routines --events --loose-set-gtid-purged=OFF -B shop > dump; }
@@ -107,7 +107,9 @@ selective() {
 debians_programs() {
   sed -i "/^bin_dir/d; s|^engine = |bin_dir = '/usr/bin'\n&|" lifeboat.toml
   lifeboat backup files &> log && sql 'DELETE FROM shop.c' &&
-    restore --replace --to owner@$socket --password-file files/password && grep -q 'may not create users' log && is_as whole
+    restore --replace --to owner@$socket --password-file files/password && grep -q 'may not create users' log && is_as whole || return
+  sed "s/^engine = /options = ['--where=1']\n&/" lifeboat.toml > selective.toml
+  [ ! -x "$bin/mysqld" ] || { lifeboat backup --config selective.toml files &> log; grep -q 'shop.c (twice)' log; }
 }
 
 # The owner cannot read a routine of another account. Then the dump of the programs fails altogether.
@@ -147,7 +149,7 @@ more_cases() {
     debians_programs || fault "Debian's programs"
     return
   fi
-  { vanishes 'bulk_lifeboat%' --replace && is_as used; } || fault 'a loaded table that is gone'
+  { vanishes 'bulk_lifeboat%' --replace && grep -q 'bulk_lifeboat.*exist' log && is_as used; } || fault 'a loaded table that is gone'
   prepare used
   sql 'ALTER USER owner@localhost WITH MAX_USER_CONNECTIONS 5'
   { restore --replace --jobs 16 && is_as saved; } || fault 'a limit on connections'

@@ -174,6 +174,13 @@ impl Source {
         Ok(delicate)
     }
 
+    /// The generated columns, as `database.table (column)`.
+    pub(super) fn generated(&self, client: &str, schemas: &[Schema]) -> Result<Vec<String>, ContributeError> {
+        let query = "SELECT CONCAT(table_schema, '.', table_name, ' (', column_name, ')') FROM information_schema.columns \
+             WHERE extra LIKE '% GENERATED%' AND table_schema IN";
+        Ok(self.rows(client, &format!("{query} ({}) ORDER BY 1", list(schemas)))?.concat())
+    }
+
     /// Names MySQL's read-only databases. A load that restored the flag could not be repeated or replaced.
     pub(super) fn name_read_only(
         &self,

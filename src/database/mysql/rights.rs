@@ -116,8 +116,8 @@ impl Source {
             };
             set.extend(missing.iter().map(|(_, privilege)| format!("GRANT {privilege} TO {user};")));
         }
-        let what = "the server hides triggers, routines or events from the job's account, so the dump lacks any that exist. \
-            An administrator can grant what is missing";
+        let what = "the server hides triggers, routines or events from the job's account, so the dump lacks any that exist, \
+            and a --replace by this account would drop such triggers. An administrator can grant what is missing";
         let [doubtful, lacking] =
             [doubtful, lacking].map(|set| set.into_iter().reduce(|all, one| format!("{all} {one}")));
         caveats::record(into, sink, what, doubtful.as_slice());
