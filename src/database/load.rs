@@ -17,6 +17,7 @@ use crate::repo::snapshot::attachment::{AttachedFile, Attachment};
 use crate::repo::snapshot::engine::Engine;
 use crate::system::action::task::Task;
 use crate::system::action::{Action, Check, CommandLine, Operation, Stdin};
+use crate::system::programs::find_program;
 
 /// The longest name of a database that every server keeps whole.
 const NAME_MAX_BYTES: usize = 63;
@@ -148,9 +149,12 @@ impl Target {
     /// Whether `dir`, where the backup found its programs, has those for a load on this machine.
     fn has_client(&self, dir: &str, engine: Engine) -> bool {
         let root = self.chroot.as_deref().unwrap_or_default();
-        engines::facts(engine)
-            .clients
+        let Facts { clients, greeting, .. } = engines::facts(engine);
+        // An engine that prefers the machine's own programs still needs these where there are none.
+        let usual = greeting.filter(|_| engine.loads_by_client()).map(|it| it.clients).unwrap_or_default();
+        clients
             .iter()
+            .chain(usual.iter().filter(|program| find_program(program).is_none()))
             .any(|program| Path::new(&format!("{root}{dir}/{program}")).is_file())
     }
 }

@@ -15,6 +15,7 @@ start_server() {
   printf '%s\n' 'local all postgres trust' 'local shop owner,guest md5' 'local all admin md5' > $socket/data/pg_hba.conf
   control start
   sql postgres "CREATE DATABASE rdsadmin; REVOKE ALL ON DATABASE rdsadmin FROM PUBLIC;
+    UPDATE pg_settings SET setting = 1 WHERE name = 'scram_iterations' \\g /dev/null
     CREATE USER admin CREATEDB CREATEROLE PASSWORD 'sesame' IN ROLE pg_monitor; ALTER DATABASE postgres OWNER TO admin;
     SET ROLE admin; CREATE USER owner PASSWORD 'sesame'; GRANT owner TO admin; CREATE USER guest PASSWORD 'sesame';"
 }
@@ -94,6 +95,60 @@ selective() {
   restore --replace && grep -q 'use them: public.mood' log && is_as saved && restore --as twin && sql postgres 'DROP DATABASE twin'
 }
 
+# A partition would go with its parent. Nor may a load that an earlier attempt has left be swapped in.
+selective_partition() {
+  prepare empty
+  sql shop 'SET ROLE owner; CREATE TABLE events (n int) PARTITION BY LIST (n); CREATE TABLE visits PARTITION OF events DEFAULT;
+    CREATE TABLE one PARTITION OF events FOR VALUES IN (1); INSERT INTO events VALUES (1), (2)' && state > saved
+  lifeboat backup files &> log && ! restore --replace --accept && grep -q 'partitions.*visits' log && is_as saved || return
+  sql shop 'ALTER TABLE events DETACH PARTITION visits' && state > saved
+  sql postgres 'ALTER DATABASE shop RENAME TO aside'
+  meddle 'place:*' 'exit 1'
+  ! restore --bin-dir "$work/meddler" && [ -n "$(leftovers)" ] && sql postgres 'ALTER DATABASE aside RENAME TO shop' &&
+    sql shop 'DELETE FROM one' && restore --replace && is_as saved && [ -z "$(leftovers)" ]
+}
+
+# meddle PATTERN COMMAND: programs whose psql first runs COMMAND, if its arguments match. They follow `place:` once the comparison is over.
+meddle() {
+  mkdir -p meddler
+  ln -sf "$bin/pg_restore" meddler
+  cat > meddler/psql <<END
+#!/bin/bash
+root() { $bin/psql -XqAt -h $socket -U postgres postgres; }
+case \$(grep -q 'elif is_held' /proc/\$PPID/cmdline && echo place):\$* in $1) $2 ;; esac
+exec $bin/psql "\$@"
+END
+  chmod +x meddler/psql
+}
+
+# Another restore removes what this one has loaded.
+vanished() {
+  change && state > used
+  meddle 'place:*' "root <<< \"SELECT 'DROP DATABASE ' || datname FROM pg_database WHERE datname ~ 'lifeboat'\" | root"
+  ! restore --replace --bin-dir "$work/meddler" && grep -q 'is gone' log && is_as used
+}
+
+# resumed METHOD: a plan is killed when the database has its name. What is written to that must stay.
+resumed() {
+  local apply=(lifeboat plan apply plan.toml --confirm "$(hostname)")
+  printf '%s\n' "schema = 'lifeboat.plan-file/1'" "name = '$1'" '[target]' "kind = 'running-system'" '[component.all]' \
+    "kind = 'databases'" "databases = ['shop']" "method = '$1'" > plan.toml
+  rm -f $socket/renamed && touch $socket/held
+  "${apply[@]}" &> log &
+  await test -e $socket/renamed && kill -KILL $! && rm $socket/held && await is_idle && is_as saved || return
+  change && state > used && "${apply[@]}" &> log && is_as used
+}
+
+# The machine has no client but that of the job.
+plans() {
+  [ ! -d /usr/share/postgresql-common ] || mount -t tmpfs none /usr/share/postgresql-common
+  meddle '*-v\ old=*old' "touch $socket/renamed; while [ -e $socket/held ]; do sleep 0.1; done"
+  ln -sf "$bin"/pg_dump* meddler
+  sed "/^bin_dir/d; s|^engine = |bin_dir = '$work/meddler'\n&|" lifeboat.toml > meddled.toml
+  prepare filled
+  lifeboat backup --config meddled.toml files &> log && change && resumed replace && prepare missing && resumed keep
+}
+
 more_cases() {
   if [ "$cell" = superuser:pg_cron ]; then
     { restore --as twin && grep -q 'neither pg_cron' log && sql postgres 'DROP DATABASE twin'; } || fault 'a copy'
@@ -105,13 +160,17 @@ more_cases() {
   if [ "$account" != owner ]; then
     sql shop "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')" > /dev/null
     { restore --replace && grep -q 'anew: feed' log; } || fault 'a replication slot'
+    vanished || fault 'a load that is gone'
+    plans || fault 'a plan that is resumed'
     superusers_session || fault "a superuser's session"
     common_database || fault 'the database postgres'
     selective || fault 'tables that the job leaves out'
+    selective_partition || fault 'a partition that the job leaves out'
     return
   fi
-  sql shop 'CREATE PUBLICATION feed FOR ALL TABLES' && state > used && change
-  { restore --replace && is_as used; } || fault "the superuser's publication"
+  sql shop 'CREATE PUBLICATION feed FOR ALL TABLES; CREATE PUBLICATION few' && state > used && change
+  sql shop 'ALTER PUBLICATION few ADD TABLE orders'
+  { restore --replace && grep -q 'public.orders in few' log && is_as used; } || fault "the superuser's publication"
   provisioned || fault 'an empty database with schemas and default privileges'
   sql postgres 'DROP DATABASE shop (FORCE); CREATE DATABASE shop OWNER guest'
   sed -i -E 's/(OWNER TO|Owner:|FOR ROLE) owner/\1 guest/' saved

@@ -21,6 +21,7 @@ mod globals;
 use crate::database::postgres::conninfo;
 use crate::database::postgres::records::SELECTIVE;
 use crate::database::postgres::roles::literal;
+use crate::database::postgres::sharing::UNORDERED;
 use crate::database::restore::{Restore, RestoreError, Stages, wrong};
 use crate::repo::snapshot::attachment::AttachedFile;
 use crate::system::action::task::{STATUSES, Task};
@@ -30,6 +31,9 @@ use crate::system::script::script;
 /// The maintenance database, which always exists and is used for connecting.
 const COMMON: &str = "postgres";
 pub const ALL_COMMON: [&str; 2] = [COMMON, "template1"];
+
+/// Up to this size of a dump, keeping the order of rows costs only seconds.
+const ORDERED_MAX_BYTES: u64 = 512 << 20;
 
 const SERVER: &str = include_str!("load/server.sh");
 const ARCHIVE: &str = include_str!("load/archive.sh");
@@ -62,6 +66,9 @@ const DIRECT: [&str; 8] = [
 
 /// Fails if any of the databases that its arguments name is taken.
 const NONE_EXISTS: &str = script!("load/none_exists.sh");
+
+/// Fails if the database `$1` exists.
+const TOO_OLD_TO_RENEW: &str = script!("load/too_old_to_renew.sh");
 
 /// True for a database that every server has.
 pub fn is_common(name: &str) -> bool {
@@ -152,21 +159,28 @@ impl Restore<'_> {
         command.unwrap_or_else(|| self.psql(COMMON)).reads(query.into())
     }
 
-    /// Tells `way.sh` about the database of `stage`.
-    fn with_way(&self, stage: &Stages, command: CommandLine) -> CommandLine {
-        let target = self.target;
-        let occupant = match (target.resumes, target.replace) {
+    fn is_selective(&self) -> bool {
+        self.attachment.details.contains_key(SELECTIVE)
+    }
+
+    /// What becomes of the contents of a live database; see `way.sh`.
+    fn occupant(&self) -> &'static str {
+        match (self.target.resumes, self.target.replace) {
             // Single tables are tried in a database of their own, if there can be one.
-            _ if !target.tables.is_empty() => "replace",
+            _ if !self.target.tables.is_empty() => "replace",
             (true, _) => "keep",
-            (_, true) if self.attachment.details.contains_key(SELECTIVE) => "renew",
+            (_, true) if self.is_selective() => "renew",
             (_, true) => "replace",
             _ => "refuse",
-        };
+        }
+    }
+
+    /// Tells `way.sh` about the database of `stage`.
+    fn with_way(&self, stage: &Stages, command: CommandLine) -> CommandLine {
         command
             .variable("FINAL", if self.compares_rows() { &stage.name } else { "" })
             .variable("STAGED", &stage.loaded)
-            .variable("OCCUPANT", occupant)
+            .variable("OCCUPANT", self.occupant())
             // The subscriptions of a copy would name the slots of the original, and drop them when it is dropped.
             .variable("IS_COPY", flag(stage.name != stage.source))
     }
@@ -180,6 +194,7 @@ impl Restore<'_> {
         all.extend(words);
         all.extend(self.target.tables.iter().map(String::as_str));
         CommandLine { stdin: self.entry(&file.path), ..self.on_server(&script, &all) }
+            .variable("IS_SELECTIVE", flag(self.is_selective()))
     }
 
     /// An action that creates tables. `commands` is passed `--no-tablespaces` if the tablespaces could not be
@@ -203,6 +218,8 @@ impl Restore<'_> {
             let names = stages.iter().map(|stage| stage.name.as_str());
             let names: Vec<&str> = [flag(self.compares_rows())].into_iter().chain(names).collect();
             commands.push(self.on_server(&[WAY, NONE_EXISTS], &names));
+        } else if self.occupant() == "renew" && !self.compares_rows() {
+            commands.extend(stages.iter().map(|stage| self.on_server(&[TOO_OLD_TO_RENEW], &[&stage.name])));
         }
         self.action(Task::Begin, "inspect the server".into(), &[], commands)
     }
@@ -231,14 +248,14 @@ impl Restore<'_> {
     fn postgres_load(&self, file: &AttachedFile, stage: &Stages) -> Action {
         let target = self.target;
         let (is_shared, jobs) = (self.is_shared(file), self.jobs());
+        let sharing = if is_shared && file.bytes > ORDERED_MAX_BYTES { UNORDERED } else { flag(is_shared) };
         let query = format!("SELECT least(count(*), 1) FROM {};\n", one_of(&self.loaded_as(stage)));
         let check = Check::Prints { command: self.in_lobby(query), text: "1".into() };
         let title = format!("load {}", self.subject(stage));
         let action = self.action(Task::Load(stage.source.clone()), title, &[Task::Begin], Vec::new());
         self.creating(Action { check: Some(check), ..action }, |spaces| {
             let pass = |pass: &str| {
-                let words =
-                    [pass, &stage.prefix, &stage.loading, &target.snapshot, flag(is_shared), &jobs, spaces];
+                let words = [pass, &stage.prefix, &stage.loading, &target.snapshot, sharing, &jobs, spaces];
                 self.with_way(
                     stage,
                     self.on_dump(
@@ -316,15 +333,16 @@ impl Restore<'_> {
                 vec![self.postgres_tables("bring", file, stage, spaces), place("keep"), objects]
             });
         }
+        let other = if self.occupant() == "renew" { "keep" } else { "replace" };
         let (other, more) =
-            if self.target.replace { ("replace", ", and drop what it replaces") } else { ("", "") };
+            if self.target.replace { (other, ", and drop what it replaces") } else { ("", "") };
         let title = format!("put the database {} in place{more}", stage.name);
         self.creating(self.action(task, title, &needs, Vec::new()), |spaces| {
             let script = [&DIRECT[..], &[DROP, COMMIT]].concat();
             vec![
                 self.with_way(
                     stage,
-                    self.on_dump(file, &script, &[flag(self.target.accept), spaces, flawed]),
+                    self.on_dump(file, &script, &[flag(self.target.accept), spaces, flawed, &stage.old]),
                 ),
                 place(other),
             ]

@@ -16,12 +16,12 @@ use crate::database::produced::Produced;
 use crate::sys::command::{Input, Invocation};
 use crate::system::action::contents::{Contents, postgres};
 
-/// The line before the stream, with the number of connections.
+/// The line before the stream, with the number of connections, and perhaps [`UNORDERED`].
 const HEADING: &str = "-- connections: ";
 const ENTRY: &[u8] = b"-- Data for Name: ";
 const END_OF_ROWS: &[u8] = b"\\.\n";
-/// Up to here in the stream, all parts of a table go to one connection. That costs seconds, and most databases keep their order of rows.
-const ORDERED_BYTES: usize = 512 << 20;
+/// Without this word, all parts of a table go to one connection, which keeps the order of its rows.
+pub const UNORDERED: &str = "unordered";
 /// Each connection holds one such part in memory.
 const PART_BYTES: usize = 8 << 20;
 const PIPE_BYTES: usize = 64 << 10;
@@ -36,8 +36,13 @@ pub fn share(
     interrupt: &Interrupt,
 ) -> io::Result<Option<Contents>> {
     let mut text = BufReader::with_capacity(PIPE_BYTES, text);
-    let count = |line: Vec<u8>| str::from_utf8(&line).ok()?.strip_prefix(HEADING)?.parse::<u16>().ok();
-    let Some(count) = (&mut text).split(b'\n').map_while(Result::ok).find_map(count) else { return Ok(None) };
+    let heading = |line: Vec<u8>| {
+        let mut words = str::from_utf8(&line).ok()?.strip_prefix(HEADING)?.split(' ');
+        Some((words.next()?.parse::<u16>().ok()?, words.next() != Some(UNORDERED)))
+    };
+    let Some((count, is_ordered)) = (&mut text).split(b'\n').map_while(Result::ok).find_map(heading) else {
+        return Ok(None);
+    };
     let (spent, spare) = unbounded();
     let (mut parts, spent) = (Parts { text, copy: None, spare }, &spent);
     let (settings, has_failed) = (&parts.read()?, &AtomicBool::new(false));
@@ -50,7 +55,7 @@ pub fn share(
             })
         };
         let workers: Vec<_> = std::iter::repeat_n(receiver, count.into()).map(start).collect();
-        parts.deal(sender, ORDERED_BYTES, has_failed)?;
+        parts.deal(sender, is_ordered, has_failed)?;
         let mut all = Contents::default();
         for worker in workers {
             all.absorb(worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?);
@@ -98,18 +103,13 @@ struct Parts<R> {
 }
 
 impl<R: Read> Parts<R> {
-    fn deal(&mut self, turns: Sender<Turn>, ordered_bytes: usize, has_failed: &AtomicBool) -> io::Result<()> {
-        let mut dealt_bytes = 0;
+    fn deal(&mut self, turns: Sender<Turn>, is_ordered: bool, has_failed: &AtomicBool) -> io::Result<()> {
         while !has_failed.load(Ordering::Relaxed) {
             let (mut part, (turn, taken)) = (self.read()?, bounded(0));
             if part.is_empty() || turns.send(taken).is_err() {
                 break;
             }
-            loop {
-                dealt_bytes += part.len();
-                if turn.send(part).is_err() || self.copy.is_none() || dealt_bytes > ordered_bytes {
-                    break;
-                }
+            while turn.send(part).is_ok() && self.copy.is_some() && is_ordered {
                 part = self.read()?;
             }
         }
@@ -173,12 +173,10 @@ mod tests {
             |text: &[u8]| postgres::read(&mut &[text, postgres::END.as_bytes(), b"\n"].concat()[..]).unwrap();
         let parts =
             |len| Parts { text: BufReader::new(&text.as_bytes()[..len]), copy: None, spare: unbounded().1 };
-        for (ordered_bytes, lengths) in [(usize::MAX, vec![3, 1]), (0, vec![1; 4])] {
+        for (is_ordered, lengths) in [(true, vec![3, 1]), (false, vec![1; 4])] {
             let ((sender, receiver), mut all) = (bounded(0), Contents::default());
             let turns: Vec<Vec<Vec<u8>>> = thread::scope(|scope| {
-                scope.spawn(|| {
-                    parts(text.len()).deal(sender, ordered_bytes, &AtomicBool::new(false)).unwrap()
-                });
+                scope.spawn(|| parts(text.len()).deal(sender, is_ordered, &AtomicBool::new(false)).unwrap());
                 receiver.into_iter().map(Vec::from_iter).collect()
             });
             assert_eq!(turns.iter().map(Vec::len).collect::<Vec<_>>(), lengths);

@@ -168,6 +168,11 @@ impl Shared<'_> {
         if in_doubt && self.needs_decision(step, action) {
             return if loader.is_done(action, &runner)? { Ok(Completion::Already) } else { Err(doubt(step)) };
         }
+        // A script cannot always tell its own earlier work from somebody else's.
+        let action = &mut action.clone();
+        for command in action.commands_mut().filter(|command| in_doubt && command.is_script()) {
+            command.env.insert("IN_DOUBT".into(), "1".into());
+        }
         let flaw = match loader.execute(action, &runner)? {
             Loaded::Before => return Ok(Completion::Already),
             Loaded::Now => None,

@@ -53,10 +53,17 @@ rehearse() {
   undone
 }
 
+# A table that is made anew is only in those publications that the dump puts it in.
+published() {
+  sql "$FINAL" -c "SET search_path = ''" \
+    -c "SELECT format('%s in %I', prrelid::regclass, pubname) FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid"
+}
+
 # commit ACCEPT SPACES
 commit() {
   spaces=$2
   prepare
+  unpublished=$(published) || exit 1
   said=$({ loading "${1:+\\set ON_ERROR_STOP 0 \\set ON_ERROR_ROLLBACK on}" "COMMIT; SELECT 'lifeboat: committed' WHERE NOT :ERROR;" |
     sql "$FINAL" | grep -x 'lifeboat: committed'; } 2>&1) || {
     # Nothing was loaded, so --accept must not pass over this.
@@ -67,6 +74,8 @@ commit() {
   DENIED='permission denied|must be |role .* does not exist'
   tell_of_adoption
   tell_what_is_left_out
+  [ -z "$unpublished" ] || unpublished=$(printf '%s\n' "$unpublished" | grep -vxF "$(published)" | paste -s -d , - | sed 's/,/, /g')
+  [ -z "$unpublished" ] || remark "these tables are no longer published, so subscribers miss their changes: $unpublished"
   ! printf '%s\n' "$refused" | grep -Eq "$DENIED" ||
     remark "the account may not give the database $FINAL itself all that the dump has: its owner, grants or settings may differ"
   errors=$(

@@ -2,12 +2,12 @@
 # Loads the dump, or the tables that the last arguments name, into a new database. A failed statement holds back
 # no other. The database ends up as ${prefix}SNAPSHOT, or as ${prefix}xSNAPSHOT if there were errors.
 #
-# If $is_shared, the pass `first` prints the rows for several connections to load, and the pass `rest` adds what follows them.
+# With $sharing, the pass `first` prints the rows for several connections to load, and the pass `rest` adds what follows them.
 #
 # Rows may be older than a check that now refuses them, and one such row would cost its whole table. So the first pass gives up
 # if a table with checks took no rows. Only then, or if shared rows have failed, does the pass `second` begin again: over one
 # connection, and with the checks after the rows.
-pass=$1 prefix=$2 loading=$3 snapshot=$4 is_shared=$5 jobs=$6 spaces=$7
+pass=$1 prefix=$2 loading=$3 snapshot=$4 sharing=$5 jobs=$6 spaces=$7
 shift 7
 errors=
 
@@ -90,10 +90,10 @@ else
   note "$(give_settings "$loading")"
   restore "$(lines "$before" | grep -Ev "$RIGHTS")"
 fi
-if [ "$pass$errors" = first ] && [ -n "$is_shared" ] && [ "$jobs" -gt 1 ]; then
+if [ "$pass$errors" = first ] && [ -n "$sharing" ] && [ "$jobs" -gt 1 ]; then
   use "$(lines "$data" | grep -E "$ROWS")"
   # The last commit of the load makes the earlier ones durable.
-  printf '%s\n' "-- connections: $jobs" 'SET synchronous_commit = off;' '\o /dev/null'
+  printf '%s\n' "-- connections: $jobs $sharing" 'SET synchronous_commit = off;' '\o /dev/null'
   widen_buffers
   whole_dump | $buffered "${bin}pg_restore" "--use-list=$LIST" --file=-
   exit

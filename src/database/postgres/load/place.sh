@@ -9,7 +9,7 @@ if [ "$5" = keep ] && [ -n "$loaded" ] && [ -n "$(first_of "$name")" ]; then
   drop_all "$loaded"
   exit
 fi
-# If the loaded database is gone, an earlier attempt has already renamed it.
+# If the loaded database is gone, the load was direct, or an earlier attempt has renamed it; `commit.sh` makes sure of that.
 tries=0
 while [ -n "$loaded" ]; do
   said=$(sql "$lobby" -v "name=$name" -v "loaded=$loaded" -v "old=$old" -v "sessions=$SESSIONS" \

@@ -2,10 +2,16 @@
 # Drops only what the entries $wanted create anew, inside a transaction. The rest of the database may be in no backup.
 
 # The foreign keys to those tables go first. Their own constraints go with them: a partition's cannot be dropped alone.
+# The dump's partitions are dropped before their parent. Others would go with it, so they stop a dump that $IS_SELECTIVE.
 renewing() {
+  echo "SET lifeboat.is_selective = '$IS_SELECTIVE';"
   cat <<'SQL'
 CREATE TEMP TABLE unhooked (id oid, name name, definition text, is_valid bool) ON COMMIT DROP;
 CREATE FUNCTION pg_temp.unhook(target text) RETURNS void LANGUAGE plpgsql AS $$ DECLARE one record; BEGIN
+  SELECT string_agg(inhrelid::regclass::text, ', ') AS names INTO one FROM pg_inherits WHERE inhparent = to_regclass(target);
+  IF one.names <> '' AND current_setting('lifeboat.is_selective') <> '' THEN
+    RAISE 'cannot drop table %, unless you detach these partitions: %', target, one.names;
+  END IF;
   FOR one IN INSERT INTO unhooked SELECT conrelid, conname, pg_get_constraintdef(oid), convalidated FROM pg_constraint
     WHERE confrelid IN (to_regclass(target), (SELECT max(inhparent) FROM pg_inherits WHERE inhrelid = to_regclass(target)))
       AND conparentid = 0 RETURNING * LOOP

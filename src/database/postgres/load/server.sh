@@ -5,6 +5,13 @@ shift 4
 # Names and statements pass as the bytes that they are, unless a dump says what its encoding is.
 export PGCLIENTENCODING=SQL_ASCII
 
+# Debian's wrapper takes longer to start than most queries do. Given a host, it only finds the newest version.
+is_wrapped() { [ "$(command -v "$1")" -ef /usr/share/postgresql-common/pg_wrapper ]; }
+if [ -z "$bin" ] && [ -n "$host" ] && is_wrapped psql && is_wrapped pg_restore; then
+  for other in /usr/lib/postgresql/??/bin; do [ ! -x "$other/psql" ] || bin=$other/; done
+  export PGSYSCONFDIR="${PGSYSCONFDIR:-/etc/postgresql-common}"
+fi
+
 fail() { printf '%s\n' "$2" >&2; exit "$1"; }
 remark() { printf 'remark: %s\n' "$1" >&2; }
 

@@ -45,7 +45,8 @@ is_taken() {
 # Only a replacement drops a database, so one that is there empty is filled.
 is_direct() {
   [ -n "${FINAL:-}" ] || return 1
-  there=$(first_of "$STAGED" "$FINAL") || exit 1
+  # What is renewed is never swapped, even for a load that an earlier attempt has left.
+  case $OCCUPANT in renew) there=$(first_of "$FINAL" "$STAGED") ;; *) there=$(first_of "$STAGED" "$FINAL") ;; esac || exit 1
   [ "$there" != "$STAGED" ] || return 1
   case $OCCUPANT:$there in
     replace:* | *:) cannot_swap "$FINAL" ;;
