@@ -12,6 +12,7 @@ pub mod layout;
 pub mod patch;
 mod read;
 pub mod share;
+mod transform;
 pub mod watch;
 mod write;
 

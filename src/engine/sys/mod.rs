@@ -20,6 +20,8 @@ pub mod errand;
 pub mod error;
 pub mod exact_path;
 pub mod file;
+#[cfg(target_arch = "x86_64")]
+pub mod galois;
 pub mod habits;
 pub mod holders;
 pub mod home;

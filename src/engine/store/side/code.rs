@@ -3,37 +3,33 @@
 //! The library's own encoder wants all shards at once, which for three packs of 32 MiB is more than a small
 //! machine has. The code is linear, so its transforms can take one group of shards after another instead.
 
-use reed_solomon_simd::engine::{DefaultEngine, Engine as _, ShardsRefMut, utils};
+use reed_solomon_simd::engine::DefaultEngine;
 use reed_solomon_simd::rate::{HighRateDecoder, RateDecoder as _};
 
 use crate::base::limits::SECTOR_BYTES;
 use crate::base::recycle;
 use crate::store::side::layout::Layout;
-
-/// The library works on runs of this many bytes.
-const LANE_BYTES: usize = 64;
+use crate::store::side::transform;
 
 /// The parity shards, put together. `fill` gets the number of a shard, and room for the object from there on.
 pub fn encode<E>(
     layout: Layout,
     mut fill: impl FnMut(usize, &mut [u8]) -> Result<(), E>,
 ) -> Result<Vec<u8>, E> {
-    let (engine, group) = (DefaultEngine::new(), layout.parity_shards.next_power_of_two());
-    let (group_bytes, lanes) = (group * layout.shard_bytes, layout.shard_bytes / LANE_BYTES);
+    let group = layout.parity_shards.next_power_of_two();
+    let group_bytes = group * layout.shard_bytes;
     let mut memory = Vec::new();
     let start = recycle::align(&mut memory, 2 * group_bytes);
     memory.resize(start + 2 * group_bytes, 0);
     let (total, work) = memory[start..].split_at_mut(group_bytes);
-    let total = total.as_chunks_mut::<LANE_BYTES>().0;
+    let total = total.as_chunks_mut().0;
     for first in (0..layout.object_shards()).step_by(group) {
         let (contents, padding) = work.split_at_mut(layout.span(first, group).len());
         fill(first, contents)?;
         padding.fill(0);
-        let work = work.as_chunks_mut::<LANE_BYTES>().0;
-        engine.ifft(&mut ShardsRefMut::new(group, lanes, work), 0, group, group, first + group);
-        utils::xor(total, work);
+        transform::add_inverse(total, work.as_chunks_mut().0, group, first + group);
     }
-    engine.fft(&mut ShardsRefMut::new(group, lanes, total), 0, group, layout.parity_shards, 0);
+    transform::forward(total, group);
     memory.truncate(start + layout.body().len());
     memory.drain(..start);
     Ok(memory)

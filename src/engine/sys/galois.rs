@@ -1,0 +1,94 @@
+//! The inner loops of Reed-Solomon coding over GF(2^16), with AVX2.
+//!
+//! A lane holds 32 numbers: first their low bytes, then their high bytes.
+
+use std::arch::x86_64::{
+    __m256i, _mm256_and_si256, _mm256_set1_epi8, _mm256_shuffle_epi8, _mm256_srli_epi64, _mm256_xor_si256,
+};
+use std::mem::transmute;
+
+pub type Lane = [u8; 64];
+
+/// A factor's products with each value of each of a number's four nibbles: their low bytes, and their high bytes.
+pub type Products = [[[u8; 16]; 4]; 2];
+
+/// Proof that the processor has AVX2.
+#[derive(Clone, Copy, Debug)]
+pub struct Avx2(());
+
+impl Avx2 {
+    pub fn detect() -> Option<Self> {
+        is_x86_feature_detected!("avx2").then_some(Self(()))
+    }
+
+    /// Adds `lower` to `upper`, and the product of `upper` to `lower`: in this order if `IS_INVERSE`, or else in the other.
+    pub fn butterflies<const IS_INVERSE: bool>(
+        self,
+        lower: &mut [Lane],
+        upper: &mut [Lane],
+        factor: &Products,
+    ) {
+        // SAFETY: the processor has AVX2.
+        unsafe { butterflies::<IS_INVERSE>(lower, upper, factor) }
+    }
+
+    pub fn add(self, total: &mut [Lane], more: &[Lane]) {
+        // SAFETY: the processor has AVX2.
+        unsafe { add(total, more) }
+    }
+}
+
+type Halves = [__m256i; 2];
+
+fn load(lane: Lane) -> Halves {
+    // SAFETY: both types are 64 bytes, which may have any values.
+    unsafe { transmute(lane) }
+}
+
+fn store(halves: Halves) -> Lane {
+    // SAFETY: both types are 64 bytes, which may have any values.
+    unsafe { transmute(halves) }
+}
+
+#[target_feature(enable = "avx2")]
+fn sum(one: Halves, other: Halves) -> Halves {
+    [_mm256_xor_si256(one[0], other[0]), _mm256_xor_si256(one[1], other[1])]
+}
+
+#[target_feature(enable = "avx2")]
+fn add(total: &mut [Lane], more: &[Lane]) {
+    for (total, more) in total.iter_mut().zip(more) {
+        *total = store(sum(load(*total), load(*more)));
+    }
+}
+
+#[target_feature(enable = "avx2")]
+fn butterflies<const IS_INVERSE: bool>(lower: &mut [Lane], upper: &mut [Lane], factor: &Products) {
+    // A shuffle looks up in each half of a register by itself, so each table is there twice.
+    let tables: [Halves; 4] = std::array::from_fn(|nibble| {
+        let mut lane = [0; 64];
+        for (quarter, table) in lane.as_chunks_mut().0.iter_mut().enumerate() {
+            *table = factor[quarter / 2][nibble];
+        }
+        load(lane)
+    });
+    let product = |[low, high]: Halves| {
+        let look_up = |nibble: usize, bytes: __m256i| {
+            let values = _mm256_and_si256(bytes, _mm256_set1_epi8(0x0f));
+            [_mm256_shuffle_epi8(tables[nibble][0], values), _mm256_shuffle_epi8(tables[nibble][1], values)]
+        };
+        let of_low = sum(look_up(0, low), look_up(1, _mm256_srli_epi64::<4>(low)));
+        sum(of_low, sum(look_up(2, high), look_up(3, _mm256_srli_epi64::<4>(high))))
+    };
+    for (lower, upper) in lower.iter_mut().zip(upper) {
+        let (mut one, mut other) = (load(*lower), load(*upper));
+        if IS_INVERSE {
+            other = sum(other, one);
+            one = sum(one, product(other));
+        } else {
+            one = sum(one, product(other));
+            other = sum(other, one);
+        }
+        (*lower, *upper) = (store(one), store(other));
+    }
+}
