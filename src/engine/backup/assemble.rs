@@ -388,6 +388,9 @@ impl<'c> Assembler<'_, '_, 'c> {
                 self.tree_done(node, chunks)
             }
             Done::File(slot, result) => self.file_read(slot, result),
+            Done::Batch(files) => {
+                files.into_iter().try_for_each(|(slot, result)| self.file_read(slot, result))
+            }
         }
     }
 

@@ -12,10 +12,6 @@ use crate::base::{limits, recycle};
 use crate::pack::block::{BlockCompressor, Summed};
 use crate::repo::tree::ChunkList;
 
-/// How much further into its page a frame begins than its block. What does not shrink is copied between the two, and
-/// the frame's header alone would make that slow; see [`recycle::align`].
-const FRAME_OFFSET_BYTES: usize = recycle::PAGE_BYTES / 2;
-
 pub struct BlockWriter<'s, 'a> {
     pub storer: &'s Storer<'a>,
     compressor: BlockCompressor,
@@ -181,17 +177,14 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
     }
 
     fn store(&mut self, kind: ChunkKind, plain: &mut [u8], chunks: &[Summed]) -> Result<(), BackupError> {
-        // zstd adds less than this to what it cannot compress.
-        let room = recycle::PAGE_BYTES + plain.len() + plain.len() / 128 + 64;
-        let start = recycle::align(&mut self.frame, room)
-            + (plain.as_ptr().addr() + FRAME_OFFSET_BYTES) % recycle::PAGE_BYTES;
-        self.frame.resize(start, 0);
-        let chunks =
-            self.compressor.compress(plain, chunks, &mut self.frame).map_err(BackupError::Compress)?;
-        let len = self.frame.len() - start;
-        if kind == ChunkKind::Data {
-            self.storer.block_bytes.store(next_target(plain.len(), len), Ordering::Relaxed);
+        if self.frame.capacity() == 0 {
+            self.frame.reserve(2 * limits::BLOCK_TARGET_MAX_BYTES);
         }
-        self.storer.push_block(kind, &self.frame[start..], chunks, &mut self.sealed)
+        let len = plain.len();
+        let frame = self.compressor.frame(plain, chunks, &mut self.frame).map_err(BackupError::Compress)?;
+        if kind == ChunkKind::Data {
+            self.storer.block_bytes.store(next_target(len, frame.bytes()), Ordering::Relaxed);
+        }
+        self.storer.push_block(kind, frame, &mut self.sealed)
     }
 }

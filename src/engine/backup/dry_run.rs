@@ -118,7 +118,10 @@ fn compare(
     match (is_file, unchanged) {
         (false, _) => notes.special(),
         (true, true) => notes.unmodified(dir, listed),
-        (true, false) => notes.to_read(dir, listed, old.is_some()),
+        (true, false) => {
+            notes.to_read(old.is_some());
+            notes.at(dir, &listed.name);
+        }
     }
     let bytes = if is_file { listed.stat.size } else { 0 };
     notes.size(bytes);

@@ -183,7 +183,7 @@ impl Feeder<'_, '_> {
         match self.receive()? {
             Done::Tree(encoded) => Ok(encoded.chunks),
             Done::Failed(error) => Err(error),
-            Done::File(..) => Err(BackupError::Worker),
+            Done::File(..) | Done::Batch(_) => Err(BackupError::Worker),
         }
     }
 

@@ -175,15 +175,18 @@ impl<'a> Notes<'a> {
     }
 
     /// Counts a file to be read; `known` if the previous backup had one of this name.
-    pub fn to_read(&self, dir: &[u8], listed: &Listed, known: bool) {
+    pub fn to_read(&self, known: bool) {
         let mut state = self.state();
         if known {
             state.statistics.files_changed += 1;
         } else {
             state.statistics.files_new += 1;
         }
-        drop(state);
-        self.monitor.event(Event::Current(&show_path(&join(dir, &listed.name))));
+    }
+
+    /// Shows how far the backup has come.
+    pub fn at(&self, dir: &[u8], name: &[u8]) {
+        self.monitor.event(Event::Current(&show_path(&join(dir, name))));
     }
 
     /// Recounts a changed file as unmodified, after reading showed that it matches the previous backup.

@@ -7,11 +7,12 @@ use std::sync::{Arc, OnceLock};
 
 use crate::backup::error::BackupError;
 use crate::base::budget::Budget;
-use crate::base::ids::{ChunkId, ChunkKind, PackName};
+use crate::base::ids::{ChunkKind, PackName};
 use crate::base::limits;
 use crate::crypto::sealed::sealed_len;
 use crate::crypto::stream::{Portion, Sealer};
 use crate::index::rows::PackRow;
+use crate::pack::block::Frame;
 use crate::pack::directory::Directory;
 use crate::pack::reader::pack_key;
 use crate::pack::writer::{Contents, new_name, room_for};
@@ -58,10 +59,9 @@ impl OpenPack {
         Ok(Self { contents: Contents::new(kind), sealer, target_bytes, shared })
     }
 
-    /// Adds a block: its zstd frame, and its chunks in order.
-    pub fn push<'a>(&mut self, frame: &'a [u8], chunks: Vec<(ChunkId, u32)>) -> Part<'a> {
-        self.contents.push(frame.len(), chunks);
-        Part { portion: self.sealer.push(frame), shared: Arc::clone(&self.shared) }
+    pub fn push<'a>(&mut self, frame: Frame<'a>) -> Part<'a> {
+        self.contents.push(frame.bytes(), frame.rows);
+        Part { portion: self.sealer.push(&frame.parts), shared: Arc::clone(&self.shared) }
     }
 
     pub fn is_full(&self) -> bool {

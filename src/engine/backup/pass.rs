@@ -63,7 +63,10 @@ impl Pass<'_> {
             drop((job_queue, piece_queue));
             let (reports, stop) = (done_sender.clone(), &stopped);
             let monitor = self.context.monitor;
-            scope.spawn(move || read_large(storer, &large_queue, &pieces, &reports, stop, monitor));
+            scope.spawn(move || {
+                process::name_thread(c"read-large");
+                read_large(storer, &large_queue, &pieces, &reports, stop, monitor)
+            });
             drop(done_sender);
             let context = assemble::Context {
                 options: self.options,

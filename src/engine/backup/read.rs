@@ -161,7 +161,7 @@ pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Si
     let dir = folder.open()?;
     let (mut file, stat) = patiently(|| dir.open_regular_child(name))?;
     let failed = |error: io::Error| dir.error("read", name, error);
-    let is_recent = SystemClock.now().seconds.abs_diff(stat.mtime.seconds) < UNSEEN_SECONDS;
+    let is_recent = is_recent(&stat);
     // Only current writers matter: a process that opens the file later will update its timestamps.
     let is_mapped = is_recent && may_be_written(&file);
     let holes = find_holes(&file, &stat);
@@ -219,6 +219,36 @@ pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Si
         is_journal,
         stat,
     })
+}
+
+/// Reads a small file that has not changed since it was `listed` onto `buffer`, with fewer system calls than
+/// [`read_file`]. `None` if anything about it is unusual; `buffer` may have grown then.
+pub fn read_idle(folder: &Folder, name: &[u8], listed: &Stat, buffer: &mut Vec<u8>) -> Option<FileRead> {
+    let (dir, start) = (folder.open().ok()?, buffer.len());
+    if is_recent(listed) || listed.may_have_holes() || !dir.tracks_changes_of(listed) {
+        return None;
+    }
+    let file = dir.open_file_child(name).ok()?;
+    // Asking for one byte more shows that the file ends where it says.
+    let len = read_onto(&file, buffer, listed.size as usize + 1).ok()?;
+    let stat = Stat::of_fd(&file).ok()?;
+    if len as u64 != listed.size || stat != (Stat { atime: stat.atime, ..listed.clone() }) {
+        return None;
+    }
+    let (contents, (xattrs, fault)) = (&buffer[start..], xattrs_and_fault(xattrs::read(&file)));
+    Some(FileRead {
+        xattrs,
+        flags: flags::get(&file).unwrap_or(0),
+        fault,
+        texture: Texture::of_whole(contents),
+        is_journal: contents.starts_with(JOURNAL),
+        ..FileRead::whole(listed.clone(), listed.size)
+    })
+}
+
+/// Whether the file was written so lately that its times may not show the next write.
+fn is_recent(stat: &Stat) -> bool {
+    SystemClock.now().seconds.abs_diff(stat.mtime.seconds) < UNSEEN_SECONDS
 }
 
 /// True if the first `size` bytes of the rewound `file` still have `checksum`, and only zeros in `holes`.
@@ -339,6 +369,43 @@ mod tests {
         assert_eq!((read.size, &content[..], read.fault, read.has_changed), (5, &b"hello"[..], None, false));
         let (read, _) = read_while(|file| file.set_len(2).unwrap());
         assert!(read.has_changed && read.fault.is_some());
+    }
+
+    #[test]
+    fn the_short_way_gives_the_same_as_the_long_one_or_nothing() {
+        let dir = tempfile::tempdir().unwrap();
+        let (path, handle) = (dir.path().join("file"), DirHandle::open_root(dir.path()).unwrap());
+        let folder = Folder::new(handle.clone(), &OpenFolders::within(64));
+        let write = |path: &std::path::Path, text: &str| {
+            std::fs::write(path, text).unwrap();
+            File::open(path).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+        };
+        let changes: [&dyn Fn(); 4] = [
+            &|| write(&path, "hello, world"),
+            &|| std::fs::write(&path, "HELLO").unwrap(),
+            &|| {
+                write(&dir.path().join("other"), "HELLO");
+                std::fs::rename(dir.path().join("other"), &path).unwrap();
+            },
+            &|| {
+                std::thread::sleep(std::time::Duration::from_millis(30));
+                write(&path, "HELLO");
+            },
+        ];
+        for change in changes {
+            write(&path, "hello");
+            let (listed, mut buffer) = (handle.stat_child(b"file").unwrap(), Vec::new());
+            let short = read_idle(&folder, b"file", &listed, &mut buffer);
+            let long = read_file(&folder, b"file", false, &mut Passing(Vec::new(), |_: &[u8]| true)).unwrap();
+            if handle.habits().tracks_changes() {
+                assert_eq!(
+                    (format!("{:?}", short.unwrap()), &buffer[..]),
+                    (format!("{long:?}"), &b"hello"[..])
+                );
+            }
+            change();
+            assert!(read_idle(&folder, b"file", &listed, &mut buffer).is_none());
+        }
     }
 
     #[test]

@@ -22,6 +22,7 @@ use crate::chunker::Chunker;
 use crate::index::rows::PackRow;
 use crate::index::segment::SegmentRows;
 use crate::index::session::SessionChunks;
+use crate::pack::block::Frame;
 use crate::pack::directory::Directory;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::session::Session;
@@ -134,8 +135,7 @@ impl<'a> Storer<'a> {
     pub(super) fn push_block(
         &self,
         kind: ChunkKind,
-        frame: &[u8],
-        chunks: Vec<(ChunkId, u32)>,
+        frame: Frame<'_>,
         buffer: &mut Vec<u8>,
     ) -> Result<(), BackupError> {
         let mut open = self.pack(kind);
@@ -147,7 +147,7 @@ impl<'a> Storer<'a> {
                 open.insert(OpenPack::create(self.repository.repository(), kind)?)
             }
         };
-        let part = pack.push(frame, chunks);
+        let part = pack.push(frame);
         let full = open.take_if(|pack| pack.is_full());
         drop(open);
         self.write(part, buffer)?;

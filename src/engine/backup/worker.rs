@@ -13,7 +13,7 @@ use crate::backup::blocks::BlockWriter;
 use crate::backup::disk::{DiskJob, read_disk};
 use crate::backup::error::BackupError;
 use crate::backup::pieces::{Piece, Pieces, Slot, store_piece};
-use crate::backup::read::{FileRead, READ_BYTES, Sink, read_file};
+use crate::backup::read::{FileRead, READ_BYTES, Sink, read_file, read_idle};
 use crate::backup::storer::Storer;
 use crate::backup::trees::{Encoded, TreeJob, encode_tree};
 use crate::base::ids::ChunkKind;
@@ -21,6 +21,7 @@ use crate::base::monitor::{Event, Monitor, Silent};
 use crate::base::recycle;
 use crate::sources::folder::Folder;
 use crate::sys::error::{SysError, SysResult};
+use crate::sys::stat::Stat;
 
 /// Files up to this length are read in batches; longer ones are streamed.
 pub const SMALL_FILE_MAX_BYTES: u64 = 2 << 20;
@@ -38,6 +39,8 @@ pub struct FileJob {
     pub slot: Slot,
     pub dir: Arc<Folder>,
     pub name: Vec<u8>,
+    /// Its metadata when the walk met it, if it is small and is read from there.
+    pub listed: Option<Stat>,
     /// Whether the file system's ctime is unreliable.
     pub ignore_ctime: bool,
     /// The device to read instead, if the source is one.
@@ -60,6 +63,8 @@ pub enum Job<'c> {
 
 pub enum Done {
     File(Slot, Result<Box<FileRead>, SysError>),
+    /// The files of a batch. Answering for each would wake the assembler as often.
+    Batch(Vec<(Slot, Result<Box<FileRead>, SysError>)>),
     Tree(Encoded),
     /// The backup cannot continue.
     Failed(BackupError),
@@ -112,10 +117,10 @@ pub fn work(
             };
             match job {
                 Job::Batch(files) => {
-                    for file in files {
-                        let result = store_small(&file, &mut writer, &mut small, stopped)?;
-                        answer(Done::File(file.slot, result));
-                    }
+                    let store = |file: &FileJob| {
+                        Ok((file.slot, store_small(file, &mut writer, &mut small, stopped)?))
+                    };
+                    answer(Done::Batch(files.iter().map(store).collect::<Result<_, BackupError>>()?));
                 }
                 Job::Piece(piece) => {
                     if let Some((slot, read)) = store_piece(piece, &mut writer)? {
@@ -160,6 +165,10 @@ struct Small {
 }
 
 impl Small {
+    fn clear(&mut self) {
+        self.start = recycle::align(&mut self.buffer, SMALL_FILE_MAX_BYTES as usize + READ_BYTES);
+    }
+
     fn contents(&self) -> &[u8] {
         &self.buffer[self.start..]
     }
@@ -181,10 +190,16 @@ impl Sink for Small {
 
 /// Reads a small file, retrying if it changes.
 fn read_small(file: &FileJob, small: &mut Small) -> SysResult<FileRead> {
+    small.clear();
+    if let Some(read) =
+        file.listed.as_ref().and_then(|stat| read_idle(&file.dir, &file.name, stat, &mut small.buffer))
+    {
+        return Ok(read);
+    }
     let mut reads = 0;
     loop {
         reads += 1;
-        small.start = recycle::align(&mut small.buffer, SMALL_FILE_MAX_BYTES as usize + READ_BYTES);
+        small.clear();
         let mut read = read_file(&file.dir, &file.name, reads > 1, small)?;
         let has_changed = read.has_changed || file.is_torn(&read);
         if !has_changed || small.has_grown() {

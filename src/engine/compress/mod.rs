@@ -1,13 +1,15 @@
 //! Compresses blocks to zstd frames, and decompresses them (RFC 8878).
 //!
 //! Contexts are kept and reused, because creating one costs more than compressing a small block. A few
-//! small samples detect incompressible data, which is then stored in raw zstd blocks; that costs a fraction
-//! of a real attempt and is still a standard frame.
+//! small samples detect incompressible data, which is then stored in `raw` blocks; that costs next to nothing
+//! and is still a standard frame.
 //!
 //! The search for matches is skipped where it gains nothing, as with hexadecimal or base64 text. If a block
 //! compressed no better than entropy coding alone would, the next block is sampled to decide whether to
 //! search it. Every eighth block is searched regardless, because samples do not reveal long-range repeats.
 //! Levels above the default always search.
+
+pub mod raw;
 
 use std::io;
 
@@ -27,8 +29,6 @@ const VERSIONS_LEVEL: i32 = 6;
 const LARGE_TABLES_LEVEL: i32 = 9;
 /// In their place where memory is short: 6 MiB.
 const CAPPED_TABLES: [CParameter; 2] = [CParameter::HashLog(19), CParameter::ChainLog(20)];
-/// Level for incompressible data: zstd barely searches at this level, and emits raw blocks.
-const STORE_LEVEL: i32 = -50;
 /// A window that covers the largest block that is written. It costs no memory, for the block is there whole.
 const WINDOW_LOG: u32 = 23;
 /// At the default level: tables of 320 KiB instead of 768 KiB, which stay in the processor's cache.
@@ -82,7 +82,6 @@ const NO_MATCHES_RUN: u32 = 7;
 pub struct Compressor {
     context: bulk::Compressor<'static>,
     no_matches: bulk::Compressor<'static>,
-    probe: bulk::Compressor<'static>,
     sample: Vec<u8>,
     scratch: Vec<u8>,
     takes_samples: bool,
@@ -130,7 +129,6 @@ impl Compressor {
             takes_samples: true,
             context: searching().map_err(CompressError::Compress)?,
             no_matches: context(NO_MATCHES_LEVEL.min(level)).map_err(CompressError::Compress)?,
-            probe: context(STORE_LEVEL).map_err(CompressError::Compress)?,
             sample: Vec::new(),
             scratch: Vec::new(),
             gives_up,
@@ -147,13 +145,21 @@ impl Compressor {
     /// Appends `block` to `out` as one frame; returns the bytes appended.
     pub fn compress(&mut self, block: &[u8], out: &mut Vec<u8>) -> Result<usize, CompressError> {
         let start = out.len();
-        out.reserve(zstd_safe::compress_bound(block.len()));
-        let way = self.way(block)?;
+        if !self.shrink(block, out)? {
+            raw::parts(block, &mut self.scratch).iter().for_each(|part| out.extend_from_slice(part));
+        }
+        Ok(out.len() - start)
+    }
+
+    /// Like [`Self::compress`], but appends nothing and returns false if `block` does not look worth it.
+    pub fn shrink(&mut self, block: &[u8], out: &mut Vec<u8>) -> Result<bool, CompressError> {
+        let (start, way) = (out.len(), self.way(block)?);
         let context = match way {
             Strategy::Level(_) => &mut self.context,
             Strategy::NoMatches => &mut self.no_matches,
-            Strategy::Store => &mut self.probe,
+            Strategy::Store => return Ok(false),
         };
+        out.reserve(zstd_safe::compress_bound(block.len()));
         let mut end = io::Cursor::new(out);
         end.set_position(start as u64);
         let written = context.compress_to_buffer(block, &mut end).map_err(CompressError::Compress)?;
@@ -167,7 +173,7 @@ impl Compressor {
             Strategy::NoMatches => self.run += 1,
             _ => {}
         }
-        Ok(written)
+        Ok(true)
     }
 
     fn way(&mut self, block: &[u8]) -> Result<Strategy, CompressError> {

@@ -3,6 +3,7 @@
 //! Several threads may feed one object. Only taking a [`Portion`] needs the sealer: that assigns the numbers of
 //! its pieces, and with them its place. Portions can then be encrypted and written in any order.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use crate::crypto::error::CryptoError;
@@ -29,9 +30,9 @@ pub struct Portion<'a> {
     key: Arc<PayloadKey>,
     header: Vec<u8>,
     numbers: std::ops::Range<u64>,
-    /// The plaintext is `head`, which is at most one piece, and then `body`.
+    /// The plaintext is `head`, which is at most one piece, and then the parts of `body`.
     head: Vec<u8>,
-    body: &'a [u8],
+    body: VecDeque<&'a [u8]>,
     ends_object: bool,
 }
 
@@ -42,22 +43,28 @@ impl Sealer {
         Ok(Self { key, header, rest: Vec::new(), pieces: 0 })
     }
 
-    /// Appends `plain`, and returns the pieces that are complete now.
-    pub fn push<'a>(&mut self, plain: &'a [u8]) -> Portion<'a> {
-        let count = (self.rest.len() + plain.len()).saturating_sub(1) / PIECE_LEN;
-        let (body, later) = plain.split_at((count * PIECE_LEN).saturating_sub(self.rest.len()));
-        let portion = self.take(count, body, false);
-        self.rest.extend_from_slice(later);
+    /// Appends `parts`, and returns the pieces that are complete now.
+    pub fn push<'a>(&mut self, parts: &[&'a [u8]]) -> Portion<'a> {
+        let len: usize = parts.iter().map(|part| part.len()).sum();
+        let count = (self.rest.len() + len).saturating_sub(1) / PIECE_LEN;
+        let mut room = (count * PIECE_LEN).saturating_sub(self.rest.len());
+        let mut portion = self.take(count, VecDeque::new(), false);
+        for part in parts {
+            let (now, later) = part.split_at(room.min(part.len()));
+            room -= now.len();
+            portion.body.push_back(now);
+            self.rest.extend_from_slice(later);
+        }
         portion
     }
 
     /// Ends the object with `plain`.
     pub fn finish(mut self, plain: &[u8]) -> Portion<'_> {
         let count = (self.rest.len() + plain.len()).div_ceil(PIECE_LEN).max(1);
-        self.take(count, plain, true)
+        self.take(count, [plain].into(), true)
     }
 
-    fn take<'a>(&mut self, count: usize, body: &'a [u8], ends_object: bool) -> Portion<'a> {
+    fn take<'a>(&mut self, count: usize, body: VecDeque<&'a [u8]>, ends_object: bool) -> Portion<'a> {
         let numbers = self.pieces..self.pieces + count as u64;
         self.pieces = numbers.end;
         let take = |bytes: &mut Vec<u8>| if count > 0 { std::mem::take(bytes) } else { Vec::new() };
@@ -79,10 +86,15 @@ impl Portion<'_> {
         buffer.extend_from_slice(&header);
         for number in numbers.clone() {
             let (start, is_final) = (buffer.len(), number + 1 == numbers.end);
-            let (now, later) = body.split_at(body.len().min(PIECE_LEN - head.len()));
             buffer.append(&mut head);
-            buffer.extend_from_slice(now);
-            body = later;
+            while let Some(part) = body.pop_front() {
+                let (now, later) = part.split_at(part.len().min(start + PIECE_LEN - buffer.len()));
+                buffer.extend_from_slice(now);
+                if !later.is_empty() {
+                    body.push_front(later);
+                    break;
+                }
+            }
             let tag = key.seal_piece(number, is_final && ends_object, &mut buffer[start..]);
             buffer.extend_from_slice(tag.as_ref());
             if is_final || buffer.len() >= WRITE_BYTES {
@@ -121,8 +133,8 @@ mod tests {
             let identity = Identity::generate();
             let plain: Vec<u8> = (0..lengths.iter().sum()).map(|at: usize| (at % 251) as u8).collect();
             let (mut sealer, mut rest) = (Sealer::create(&identity.to_recipient()).unwrap(), &plain[..]);
-            let mut portions: Vec<Portion<'_>> =
-                lengths[1..].iter().map(|len| sealer.push(rest.split_off(..*len).unwrap())).collect();
+            let parts = |len: &usize| Vec::from_iter(rest.split_off(..*len).unwrap().chunks(lengths[0].max(1000)));
+            let mut portions: Vec<Portion<'_>> = lengths[1..].iter().map(parts).map(|parts| sealer.push(&parts)).collect();
             portions.push(sealer.finish(rest));
             let (mut object, mut written) = (vec![0; sealed_len(plain.len())], 0);
             for portion in portions.into_iter().rev() {

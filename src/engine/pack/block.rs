@@ -3,12 +3,13 @@
 //! Parity cannot mend what bad memory or a faulty compressor has spoilt before it was computed. So each frame is
 //! decompressed at once. Hashing its chunks a second time would cost too much (benches/README.md). Instead, each
 //! chunk gets a 64-bit checksum *before* its id is computed, and the id is folded into it: whatever changes the
-//! chunk or its id from then on changes the sum.
+//! chunk or its id from then on changes the sum. A block that does not shrink is its own frame, and is checked where
+//! it lies.
 
 use twox_hash::XxHash3_64;
 
 use crate::base::ids::ChunkId;
-use crate::compress::{CompressError, Compressor, Decompressor};
+use crate::compress::{CompressError, Compressor, Decompressor, raw};
 
 /// A chunk on its way into a block.
 #[derive(Clone, Copy, Debug)]
@@ -61,15 +62,49 @@ impl BlockCompressor {
         self.prove(&out[start..], plain, chunks).ok_or(CompressError::Altered)
     }
 
-    fn prove(&mut self, frame: &[u8], room: &mut [u8], chunks: &[Summed]) -> Option<Vec<(ChunkId, u32)>> {
-        let mut rest = self.decompressor.decompress_over(frame, room).ok()?;
-        let mut rows = Vec::with_capacity(chunks.len());
-        for chunk in chunks {
-            let found = Summed::of(rest.split_off(..chunk.len as usize)?, |_| chunk.id);
-            rows.push((found.sum == chunk.sum).then_some((found.id, found.len))?);
-        }
-        rest.is_empty().then_some(rows)
+    /// Like [`Self::compress`], but copies nothing of a block that does not shrink. `room` may be overwritten.
+    pub fn frame<'a>(
+        &mut self,
+        plain: &'a mut [u8],
+        chunks: &[Summed],
+        room: &'a mut Vec<u8>,
+    ) -> Result<Frame<'a>, CompressError> {
+        room.clear();
+        let (rows, parts) = if self.compressor.shrink(plain, room)? {
+            (self.prove(room, plain, chunks), vec![&room[..]])
+        } else {
+            (rows_of(plain, chunks), raw::parts(plain, room))
+        };
+        Ok(Frame { parts, rows: rows.ok_or(CompressError::Altered)? })
     }
+
+    fn prove(&mut self, frame: &[u8], room: &mut [u8], chunks: &[Summed]) -> Option<Vec<(ChunkId, u32)>> {
+        rows_of(self.decompressor.decompress_over(frame, room).ok()?, chunks)
+    }
+}
+
+/// A block, ready to be sealed.
+pub struct Frame<'a> {
+    /// Together they are the frame.
+    pub parts: Vec<&'a [u8]>,
+    /// Its chunks, in order.
+    pub rows: Vec<(ChunkId, u32)>,
+}
+
+impl Frame<'_> {
+    pub fn bytes(&self) -> usize {
+        self.parts.iter().map(|part| part.len()).sum()
+    }
+}
+
+/// `None` unless `block` consists of `chunks`.
+fn rows_of(mut block: &[u8], chunks: &[Summed]) -> Option<Vec<(ChunkId, u32)>> {
+    let mut rows = Vec::with_capacity(chunks.len());
+    for chunk in chunks {
+        let found = Summed::of(block.split_off(..chunk.len as usize)?, |_| chunk.id);
+        rows.push((found.sum == chunk.sum).then_some((found.id, found.len))?);
+    }
+    block.is_empty().then_some(rows)
 }
 
 #[cfg(test)]
@@ -96,6 +131,25 @@ mod tests {
         assert!((0..block().0.len()).all(|at| is_refused(&|plain, _| plain[at] ^= 1 << (at % 8))));
         assert!((0..256).all(|bit| is_refused(&|_, chunk| chunk.id.0[bit / 8] ^= 1 << (bit % 8))));
         assert!((0..32).all(|bit| is_refused(&|_, chunk| chunk.len ^= 1 << bit)));
+    }
+
+    #[test]
+    fn a_block_that_does_not_shrink_is_checked_and_not_copied() {
+        let (mut plain, mut room) = (vec![0; 300_000], Vec::new());
+        blake3::Hasher::new().finalize_xof().fill(&mut plain);
+        let chunks: Vec<Summed> =
+            plain.chunks(70_000).map(|chunk| Summed::of(chunk, |_| ChunkId([1; 32]))).collect();
+        let mut compressor = BlockCompressor::new(3).unwrap();
+        let frame = compressor.frame(&mut plain, &chunks, &mut room).unwrap().parts.concat();
+        assert!(zstd::bulk::decompress(&frame, plain.len()).unwrap() == plain && room.len() < 100);
+        for at in (0..plain.len()).step_by(9_999) {
+            plain[at] ^= 1;
+            assert!(
+                matches!(compressor.frame(&mut plain, &chunks, &mut room), Err(CompressError::Altered)),
+                "{at}"
+            );
+            plain[at] ^= 1;
+        }
     }
 
     #[test]

@@ -40,15 +40,16 @@ impl Contents {
         self.directory.blocks.push(Block { offset, frame_len, raw_len, chunks });
     }
 
-    /// Whether a pack that aims for `target_bytes` should end here. From three quarters of that on, it ends
-    /// where little padding is needed.
+    /// Whether a pack that aims for `target_bytes` should end here. From three quarters of that on, or from half
+    /// the chunks that it may have, it ends where little padding is needed.
     pub fn is_full(&self, target_bytes: usize) -> bool {
         let directory_bytes = Directory::encoded_len(self.directory.blocks.len(), self.chunk_count);
         let bytes = self.frame_bytes + directory_bytes;
         let is_snug = || padding_bytes(bytes as u64, TRAILER_BYTES) <= bytes as u64 / PADDING_PARTS;
+        let chunks_max = Budget::of_process().segment_chunks();
         bytes >= target_bytes
-            || self.chunk_count >= Budget::of_process().segment_chunks() / 2
-            || bytes >= target_bytes / 4 * 3 && is_snug()
+            || self.chunk_count >= chunks_max
+            || (bytes >= target_bytes / 4 * 3 || self.chunk_count >= chunks_max / 2) && is_snug()
     }
 
     /// Total size of the frames added so far.

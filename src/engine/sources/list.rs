@@ -116,11 +116,14 @@ impl Walk<'_> {
         scanned.warnings = entered.warnings;
         let inside = Arc::new(entered.filter);
         let mut found = Vec::with_capacity(listing.entries.len());
+        let mut below = join(path, b"");
+        let own_len = below.len();
         for listed in consumed(listing.entries) {
-            let below = join(path, &listed.name);
+            below.truncate(own_len);
+            below.extend_from_slice(&listed.name);
             let named = named.remove(&listed.name).unwrap_or_default();
             if named.is_source || named.is_link || self.is_redirected(&below) {
-                found.push(self.root(below, listed, named));
+                found.push(self.root(below.clone(), listed, named));
                 continue;
             }
             let is_skipped = entered.contents.as_ref().is_some_and(|why| why.tag() != Some(&listed.name));
@@ -128,20 +131,20 @@ impl Walk<'_> {
             if is_skipped || reason.is_some() {
                 scanned.excluded.extend(reason.map(|reason| (listed.name.clone(), reason)));
                 if !named.children.is_empty() {
-                    found.push(self.root(below, listed, named));
+                    found.push(self.root(below.clone(), listed, named));
                 }
                 continue;
             }
             let next = match (listed.stat.kind, inside.judge_unopened(&listed)) {
                 (FileKind::Dir, Some(reason)) if named.children.is_empty() => Next::Keep(reason.into()),
                 (FileKind::Dir, Some(_)) => {
-                    found.push(self.root(below, listed, named));
+                    found.push(self.root(below.clone(), listed, named));
                     continue;
                 }
                 (FileKind::Dir, None) => {
                     let (parent, name) = (Arc::clone(&scanned.dir), listed.name.clone());
                     let (filter, named) = (Arc::clone(&inside), named.children);
-                    Next::Enter(Ticket::new(DirKind::Inside { parent, name, filter, named }, below))
+                    Next::Enter(Ticket::new(DirKind::Inside { parent, name, filter, named }, below.clone()))
                 }
                 _ => Next::Take,
             };

@@ -70,17 +70,27 @@ impl Ends {
         self.tail.drain(..self.tail.len().saturating_sub(WINDOW_BYTES));
     }
 
-    /// Text that ends in noise is not readable: some ransomware spares the start.
     pub fn texture(&self) -> Texture {
-        let ends_in_noise = || self.tail.len() == WINDOW_BYTES && is_random(&self.tail);
-        match Texture::of(&self.head) {
-            Texture::Readable if !is_compressed(&self.head) && ends_in_noise() => Texture::Binary,
-            texture => texture,
-        }
+        Texture::of_ends(&self.head, &self.tail)
     }
 }
 
 impl Texture {
+    pub fn of_whole(contents: &[u8]) -> Self {
+        let (head, rest) = contents.split_at(contents.len().min(HEAD_BYTES));
+        Self::of_ends(head, &rest[rest.len().saturating_sub(WINDOW_BYTES)..])
+    }
+
+    /// Text that ends in noise is not readable: some ransomware spares the start.
+    fn of_ends(head: &[u8], tail: &[u8]) -> Self {
+        // ASCII has too few values to look random, and is told much faster.
+        let ends_in_noise = || tail.len() == WINDOW_BYTES && !tail.is_ascii() && is_random(tail);
+        match Texture::of(head) {
+            Texture::Readable if ends_in_noise() && !is_compressed(head) => Texture::Binary,
+            texture => texture,
+        }
+    }
+
     /// `head` has the first [`HEAD_BYTES`] of a file, or all of it.
     fn of(head: &[u8]) -> Self {
         if head.iter().all(|byte| *byte == 0) {
@@ -114,7 +124,7 @@ impl Texture {
 }
 
 fn is_compressed(head: &[u8]) -> bool {
-    COMPRESSED.iter().any(|signature| head.starts_with(signature))
+    COMPRESSED.iter().any(|signature| head.first() == signature.first() && head.starts_with(signature))
 }
 
 fn distinct(bytes: &[u8]) -> usize {
@@ -131,8 +141,8 @@ fn is_random(bytes: &[u8]) -> bool {
 /// Whether the file begins with random bytes in Base64, perhaps after a line such as `-----BEGIN PGP MESSAGE-----`.
 fn is_armoured(head: &[u8]) -> bool {
     let Some(window) = head.get(..WINDOW_BYTES) else { return false };
-    window.iter().all(|byte| byte.is_ascii_alphanumeric() || b"+/=_- \r\n".contains(byte))
-        && window.iter().filter(|byte| byte.is_ascii_whitespace()).count() <= 12
+    window.iter().map(|byte| u16::from(*byte <= b' ')).fold(0, u16::wrapping_add) <= 12
+        && window.iter().all(|byte| byte.is_ascii_alphanumeric() || b"+/=_- \r\n".contains(byte))
         && distinct(window) >= 56
 }
 

@@ -21,13 +21,15 @@ use crate::sys::stat::FileKind;
 /// Maximum directories listed ahead; each holds an open handle.
 const DIRS_AHEAD_MAX: usize = 256;
 /// Maximum entries listed ahead; each takes a few hundred bytes.
-const ENTRIES_AHEAD_MAX: usize = 1 << 14;
+const ENTRIES_AHEAD_MAX: usize = 1 << 13;
 
 /// The walk's state, shared by its threads.
 pub struct Walk<'a> {
     filter: &'a Filter,
     stack: Mutex<Vec<Arc<Ticket>>>,
     wake: Condvar,
+    /// Helpers that wait for `wake`. Changed only while `stack` is locked.
+    sleepers: AtomicUsize,
     dirs_ahead: AtomicUsize,
     entries_ahead: AtomicUsize,
     stopped: AtomicBool,
@@ -46,6 +48,7 @@ impl<'a> Walk<'a> {
             filter,
             stack: Mutex::default(),
             wake: Condvar::new(),
+            sleepers: AtomicUsize::new(0),
             dirs_ahead: AtomicUsize::new(0),
             entries_ahead: AtomicUsize::new(0),
             stopped: AtomicBool::new(false),
@@ -132,12 +135,30 @@ impl<'a> Walk<'a> {
             if self.stopped.load(Ordering::Acquire) {
                 return None;
             }
-            let room = self.dirs_ahead.load(Ordering::Relaxed) < DIRS_AHEAD_MAX.min(self.folders.max() / 2)
-                && self.entries_ahead.load(Ordering::Relaxed) < ENTRIES_AHEAD_MAX;
-            if room && let Some(ticket) = stack.pop() {
+            if self.has_room(1)
+                && let Some(ticket) = stack.pop()
+            {
                 return Some(ticket);
             }
+            self.sleepers.fetch_add(1, Ordering::Relaxed);
             stack = self.wake.wait(stack).unwrap_or_else(PoisonError::into_inner);
+            self.sleepers.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+
+    /// True if less than one of so many equal `parts` of the budget is in use.
+    fn has_room(&self, parts: usize) -> bool {
+        self.dirs_ahead.load(Ordering::Relaxed) * parts < DIRS_AHEAD_MAX.min(self.folders.max() / 2)
+            && self.entries_ahead.load(Ordering::Relaxed) * parts < ENTRIES_AHEAD_MAX
+    }
+
+    /// Wakes the helpers if they have much to do. Waking them for each directory costs as much as listing it.
+    fn wake_for(&self, stack: &[Arc<Ticket>], is_urgent: bool) {
+        if self.sleepers.load(Ordering::Relaxed) > 0
+            && !stack.is_empty()
+            && self.has_room(if is_urgent { 1 } else { 2 })
+        {
+            self.wake.notify_all();
         }
     }
 
@@ -155,8 +176,7 @@ impl<'a> Walk<'a> {
         if let Ok(scanned) = &result {
             self.dirs_ahead.fetch_sub(1, Ordering::Relaxed);
             self.entries_ahead.fetch_sub(scanned.entries.len(), Ordering::Relaxed);
-            let _stack = self.stack.lock().unwrap_or_else(PoisonError::into_inner);
-            self.wake.notify_all();
+            self.wake_for(&self.stack.lock().unwrap_or_else(PoisonError::into_inner), false);
         }
         result
     }
@@ -167,8 +187,9 @@ impl<'a> Walk<'a> {
             _ => None,
         });
         let mut stack = self.stack.lock().unwrap_or_else(PoisonError::into_inner);
-        stack.retain(|ticket| ticket.is_waiting());
+        // What the consumer has listed by itself lies on top, for it goes in the same order.
+        while stack.pop_if(|ticket| !ticket.is_waiting()).is_some() {}
         stack.extend(tickets);
-        self.wake.notify_all();
+        self.wake_for(&stack, true);
     }
 }

@@ -94,6 +94,11 @@ pub fn cpus() -> usize {
     thread::available_parallelism().map_or(1, NonZero::get)
 }
 
+/// Names this thread for tools such as `top`, if the system lets it.
+pub fn name_thread(name: &std::ffi::CStr) {
+    let _ = rustix::thread::set_name(name);
+}
+
 /// Runs `other` on a separate thread while `own` runs, to overlap waits for a remote store.
 pub fn beside<A: Send, B>(other: impl Fn() -> A + Sync, own: impl FnOnce() -> B) -> (A, B) {
     thread::scope(|scope| {

@@ -77,7 +77,10 @@ impl<'c> Assembler<'_, '_, 'c> {
             notes.unmodified(&self.nodes[&slot.0].path, &listed);
             return self.reuse(slot, &listed, old);
         }
-        notes.to_read(&self.nodes[&slot.0].path, &listed, old.is_some());
+        notes.to_read(old.is_some());
+        if self.files.batch.is_empty() || listed.stat.size > SMALL_FILE_MAX_BYTES {
+            notes.at(&self.nodes[&slot.0].path, &listed.name);
+        }
         if let Some(old) = old {
             self.files.previous.insert(slot, old.stored);
         }
@@ -88,7 +91,9 @@ impl<'c> Assembler<'_, '_, 'c> {
         }
         let Listed { name, stat } = listed;
         let ignore_ctime = self.context.options.leniency.ignore_ctime;
-        let job = FileJob { slot, dir: Arc::clone(&frame.scanned.dir), name, ignore_ctime, disk: None };
+        let listed = (stat.size <= SMALL_FILE_MAX_BYTES && self.copies.is_none()).then(|| stat.clone());
+        let job =
+            FileJob { slot, dir: Arc::clone(&frame.scanned.dir), name, listed, ignore_ctime, disk: None };
         if self.files.is_one_file(&job.dir, &stat) {
             let link = (stat.dev, stat.ino);
             match self.files.links.get_mut(&link) {
@@ -166,13 +171,15 @@ impl<'c> Assembler<'_, '_, 'c> {
         is_known: bool,
         path: PathBuf,
     ) -> Result<(), BackupError> {
-        self.context.notes.to_read(&self.nodes[&slot.0].path, &listed, is_known);
+        self.context.notes.to_read(is_known);
+        self.context.notes.at(&self.nodes[&slot.0].path, &listed.name);
         self.distrust(slot);
         self.files.sources.insert(slot);
         let (dir, disk) =
             (Arc::clone(&frame.scanned.dir), DiskJob { path, is_frozen: self.context.is_frozen });
         self.send_batch()?;
-        let job = FileJob { slot, dir, name: listed.name, ignore_ctime: true, disk: Some(disk) };
+        let job =
+            FileJob { slot, dir, name: listed.name, listed: None, ignore_ctime: true, disk: Some(disk) };
         self.context.large.send(job).map_err(|_| self.worker_error())
     }
 
