@@ -11,6 +11,7 @@ pub(super) mod report;
 pub(super) mod rules;
 pub(super) mod schedule;
 pub(super) mod scope;
+pub(super) mod scouts;
 pub(super) mod selection;
 pub(super) mod spellings;
 pub(super) mod strays;
@@ -33,6 +34,7 @@ use crate::restore::options::RestoreOptions;
 use crate::restore::plan::items::{Action, Deletion, Item, Items, Respelling};
 use crate::restore::plan::owners::Resolver;
 use crate::restore::plan::schedule::{BlockRef, Schedule};
+use crate::restore::plan::scouts::Scouts;
 use crate::restore::plan::walk::{Found, Walk};
 use crate::restore::source::{Origin, PackRef, Source};
 use crate::restore::summary::{Incomplete, at_target};
@@ -143,7 +145,8 @@ pub fn plan(
     let marks = Marks::of(guards.protected);
     let (mut found, withheld) = walk_as_trusted(guards.trust, |withheld| {
         let (guarded, watch) = ((&marks, withheld), (monitor, interrupt));
-        Walk::new(source, origin, options, guarded, past.as_ref(), root.clone(), watch)?.run()
+        let walk = Walk::new(source, origin, options, guarded, past.as_ref(), root.clone(), watch)?;
+        Scouts::beside(source, options.workers, |scouts| walk.run(&scouts))
     })?;
     source.release_trees();
     found.idle_excludes.retain(|pattern| guards.typed_excludes.contains(pattern));

@@ -80,8 +80,8 @@ impl Source for RepositorySource<'_> {
         Ok(self.repository.locate(ChunkKind::Data, id)?)
     }
 
-    fn complete_index(&self) -> Result<bool, SourceError> {
-        Ok(self.repository.complete_index()?)
+    fn complete_index(&self) -> Result<(), SourceError> {
+        Ok(self.repository.complete_index().map(drop)?)
     }
 
     fn read_plain(&self, pack: &PackRef, plain: Range<u64>) -> Result<Vec<u8>, SourceError> {

@@ -59,9 +59,9 @@ pub trait Source: Sync {
         Box::new(std::iter::once(self.resolve(list)))
     }
     fn locate(&self, id: &ChunkId) -> Result<Location, SourceError>;
-    /// Returns true if [`Source::locate`] has gone by a part of the index so far, and may now know better.
-    fn complete_index(&self) -> Result<bool, SourceError> {
-        Ok(false)
+    /// Makes [`Source::locate`] go by the whole index from here on.
+    fn complete_index(&self) -> Result<(), SourceError> {
+        Ok(())
     }
 
     /// Fetches and decrypts one range of a data pack's plaintext.

@@ -186,7 +186,8 @@ impl Walk<'_> {
         } else if frames.iter().any(repeats) {
             "the directory contains itself: the snapshot was forged".to_owned()
         } else {
-            match Listing::read(self.source, &entry.chunks) {
+            let scouted = self.scouted.directory.take().and_then(|ticket| ticket.take());
+            match scouted.map_or_else(|| Listing::read(self.source, &entry.chunks), Ok) {
                 Ok(directory) => return Ok(Some(directory)),
                 Err(error) if error.kind == ErrorKind::Damage => chain(&error),
                 Err(error) => return Err(error.into()),

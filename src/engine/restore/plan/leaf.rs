@@ -6,6 +6,7 @@ use std::os::unix::ffi::OsStringExt as _;
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::ChunkId;
 use crate::base::limits;
+use crate::index::rows::Location;
 use crate::repo::tree::links::identity;
 use crate::repo::tree::{Entry, EntryKind};
 use crate::restore::device;
@@ -247,18 +248,13 @@ impl Walk<'_> {
 
     /// Determines the source and destination of every chunk of a file.
     fn place_contents(&mut self, item: u32, entry: &Entry) -> Result<(), RestoreError> {
-        let damaged = match self.try_place(item, entry)? {
-            Ok(content) if content == entry.content_bytes() => None,
-            Ok(_) => Some("its chunks do not add up to its size: the snapshot is damaged".to_owned()),
-            Err(error) => Some(chain(&error)),
-        };
-        if let Some(why) = damaged {
-            self.found.items.unplace(item);
-            if self.source.complete_index()? {
-                return self.place_contents(item, entry);
+        if self.place_or_explain(item, entry)?.is_some() {
+            // Only the whole index may call a file lost.
+            self.source.complete_index()?;
+            if let Some(why) = self.place_or_explain(item, entry)? {
+                self.lose(item, why);
+                return Ok(());
             }
-            self.lose(item, why);
-            return Ok(());
         }
         let (_, placements) = self.found.items.placements_of(item);
         let one_block = placements.windows(2).all(|pair| pair[0].block == pair[1].block);
@@ -266,12 +262,25 @@ impl Walk<'_> {
         Ok(())
     }
 
+    /// Places all chunks of a file, or none, and then says why.
+    fn place_or_explain(&mut self, item: u32, entry: &Entry) -> Result<Option<String>, RestoreError> {
+        let why = match self.try_place(item, entry)? {
+            Ok(content) if content == entry.content_bytes() => return Ok(None),
+            Ok(_) => "its chunks do not add up to its size: the snapshot is damaged".to_owned(),
+            Err(error) => chain(&error),
+        };
+        self.found.items.unplace(item);
+        Ok(Some(why))
+    }
+
     /// Returns the bytes placed, or a description of the damage.
     fn try_place(&mut self, item: u32, entry: &Entry) -> Result<Result<u64, SourceError>, RestoreError> {
-        let mut content_at = 0u64;
+        let (mut content_at, mut scouted) = (0u64, std::mem::take(&mut self.scouted.places).into_iter());
         for ids in self.source.resolve_parts(&entry.chunks) {
             let placed = ids.map_err(RestoreError::Source).and_then(|ids| {
-                let place = |at: u64, id| Ok(at.saturating_add(u64::from(self.place(item, id, at)?)));
+                let place = |at: u64, id| {
+                    Ok(at.saturating_add(u64::from(self.place(item, id, scouted.next(), at)?)))
+                };
                 ids.into_iter().try_fold(content_at, place)
             });
             match placed {
@@ -283,8 +292,14 @@ impl Walk<'_> {
         Ok(Ok(content_at))
     }
 
-    fn place(&mut self, item: u32, id: ChunkId, content_at: u64) -> Result<u32, RestoreError> {
-        let location = self.source.locate(&id)?;
+    fn place(
+        &mut self,
+        item: u32,
+        id: ChunkId,
+        scouted: Option<Location>,
+        content_at: u64,
+    ) -> Result<u32, RestoreError> {
+        let location = scouted.map_or_else(|| self.source.locate(&id), Ok)?;
         if location.len == 0 || location.len as usize > limits::CHUNK_MAX_BYTES {
             return Err(SourceError::damage(format!("chunk {id} has an impossible length")).into());
         }

@@ -4,10 +4,15 @@
 //! that way. The others wait as lines, in a table that can move to the disk.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use crate::base::error_kind::chain;
 use crate::filter::IGNORE_FILE;
-use crate::repo::tree::{ChunkList, Entry, LeftOut, TreeError, decode_entry, encode_entry, entry_lines};
+use crate::index::rows::Location;
+use crate::repo::tree::{
+    ChunkList, Entry, EntryKind, LeftOut, TreeError, decode_entry, encode_entry, entry_lines,
+};
+use crate::restore::plan::scouts::{Scouts, Ticket};
 use crate::restore::source::{Source, SourceError};
 use crate::sys::path::check_name;
 use crate::sys::table::Table;
@@ -20,10 +25,21 @@ pub(in crate::restore) struct Listing {
     /// Where each name begins and ends in `names`.
     bounds: Table<(usize, usize)>,
     ignore_file: Option<Entry>,
-    decoded: VecDeque<Entry>,
+    decoded: VecDeque<(Entry, Scouted)>,
+    /// How many of `decoded` were offered to the scouts, and how many of those have a ticket.
+    offered: usize,
+    tickets: usize,
     lines: Table<u8>,
     /// Bytes of `lines` that were taken.
     taken_bytes: usize,
+}
+
+/// What scouts have found out about an entry, or will.
+#[derive(Default)]
+pub(in crate::restore) struct Scouted {
+    /// Of a file's first chunks.
+    pub places: Vec<Location>,
+    pub directory: Option<Arc<Ticket>>,
 }
 
 impl Listing {
@@ -52,7 +68,7 @@ impl Listing {
             self.ignore_file = Some(entry.clone());
         }
         if self.bounds.len() <= DECODED_MAX {
-            self.decoded.push_back(entry);
+            self.decoded.push_back((entry, Scouted::default()));
         } else {
             let mut line = Vec::new();
             encode_entry(&entry, &mut line).map_err(damage)?;
@@ -74,16 +90,40 @@ impl Listing {
         self.ignore_file.as_ref()
     }
 
+    /// Looks up the chunks of the files.
+    pub fn locate(&mut self, source: &dyn Source) {
+        let files = self
+            .decoded
+            .iter_mut()
+            .filter(|(entry, _)| entry.kind == EntryKind::File && !entry.chunks.indirect);
+        for (entry, scouted) in files {
+            scouted.places = entry.chunks.ids.iter().map_while(|id| source.locate(id).ok()).collect();
+        }
+    }
+
+    /// Has the next subdirectories read.
+    pub fn look_ahead(&mut self, scouts: &Scouts) {
+        while self.tickets < scouts.reach
+            && let Some((entry, scouted)) = self.decoded.get_mut(self.offered)
+        {
+            scouted.directory = (entry.kind == EntryKind::Dir).then(|| scouts.send(&entry.chunks)).flatten();
+            self.tickets += usize::from(scouted.directory.is_some());
+            self.offered += 1;
+        }
+    }
+
     /// Takes the next entry.
-    pub fn take(&mut self) -> Result<Option<Entry>, SourceError> {
-        if let Some(entry) = self.decoded.pop_front() {
-            return Ok(Some(entry));
+    pub fn take(&mut self) -> Result<Option<(Entry, Scouted)>, SourceError> {
+        if let Some((entry, scouted)) = self.decoded.pop_front() {
+            self.offered = self.offered.saturating_sub(1);
+            self.tickets -= usize::from(scouted.directory.is_some());
+            return Ok(Some((entry, scouted)));
         }
         let Some((number, line)) = entry_lines(&self.lines[self.taken_bytes..]).next() else {
             return Ok(None);
         };
         self.taken_bytes += line.len();
-        decode_entry(line, number).map(Some).map_err(damage)
+        decode_entry(line, number).map(|entry| Some((entry, Scouted::default()))).map_err(damage)
     }
 }
 

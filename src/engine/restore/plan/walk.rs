@@ -19,9 +19,10 @@ use crate::restore::guard::marks::Marks;
 use crate::restore::guard::trust::{REMOVED_KEY, Withheld};
 use crate::restore::options::{RestoreOptions, Sample};
 use crate::restore::plan::items::{Action, Deletion, Items, ROOT, Respelling, is_device};
-use crate::restore::plan::listing::Listing;
+use crate::restore::plan::listing::{Listing, Scouted};
 use crate::restore::plan::owners::Resolver;
 use crate::restore::plan::schedule::BlockRef;
+use crate::restore::plan::scouts::Scouts;
 use crate::restore::plan::selection::{Patterns, Verdict};
 use crate::restore::source::{Origin, PackRef, Source};
 use crate::restore::summary::{Incomplete, at_target};
@@ -35,6 +36,8 @@ use crate::sys::table::Table;
 
 /// Maximum directories kept open during the walk; deeper ones are opened on demand.
 const OPEN_DEPTH_MAX: u64 = 128;
+/// Each level keeps some directories that were read ahead, so deeper ones get none.
+const SCOUTED_DEPTH_MAX: usize = 16;
 /// Number of entries between interrupt checks and progress reports.
 const REPORT_EVERY: u32 = 4096;
 /// ENAMETOOLONG on Linux: an entry with such a name cannot exist.
@@ -168,6 +171,8 @@ pub struct Walk<'a> {
     pub(in crate::restore) above: Vec<u8>,
     /// The current path below the target, starting with `/`.
     pub(in crate::restore) path: Vec<u8>,
+    /// Of the current entry.
+    pub(in crate::restore) scouted: Scouted,
 }
 
 impl<'a> Walk<'a> {
@@ -208,15 +213,23 @@ impl<'a> Walk<'a> {
             paths: Vec::new(),
             above: Vec::new(),
             path: Vec::new(),
+            scouted: Scouted::default(),
         })
     }
 
-    pub fn run(mut self) -> Result<Found, RestoreError> {
+    pub(in crate::restore) fn run(mut self, scouts: &Scouts) -> Result<Found, RestoreError> {
         self.load_rules()?;
         let mut frames = vec![self.start()?];
-        while let Some(frame) = frames.last_mut() {
+        while let (depth, Some(frame)) = (frames.len(), frames.last_mut()) {
+            // Where files exist already, most of their chunks are not needed.
+            let is_all_new =
+                frame.existing.is_none() && frame.selected && self.options.selection.sample.is_none();
+            if is_all_new && frame.scope.asked && depth <= SCOUTED_DEPTH_MAX {
+                frame.entries.look_ahead(scouts);
+            }
             match frame.entries.take()? {
-                Some(entry) => {
+                Some((entry, scouted)) => {
+                    self.scouted = scouted;
                     self.path.truncate(frame.path_len);
                     self.path.push(b'/');
                     self.path.extend_from_slice(&entry.name);

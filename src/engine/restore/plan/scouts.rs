@@ -1,0 +1,86 @@
+//! Threads that read the next directories while the walk plans the current one.
+//!
+//! Decoding trees and looking up chunks is most of planning. Scouts only save time: whatever they fail to read, the
+//! walk reads itself, and it alone reports damage.
+
+use std::sync::{Arc, Mutex, Weak};
+use std::thread;
+
+use crossbeam_channel::{Sender, unbounded};
+
+use crate::base::budget::Budget;
+use crate::repo::tree::{ChunkList, LeftOut};
+use crate::restore::plan::listing::Listing;
+use crate::restore::source::Source;
+use crate::sys::parallel::{self, lock};
+
+/// More would only wait for the walk.
+const SCOUTS_MAX: usize = 4;
+/// A longer tree is left to the walk, so that it is in memory only once.
+const TREE_CHUNKS_MAX: usize = 2;
+
+/// A directory that the walk will need.
+pub(in crate::restore) struct Ticket {
+    list: ChunkList,
+    /// Locked while a scout reads.
+    state: Mutex<State>,
+}
+
+enum State {
+    Waiting,
+    Read(Box<(Listing, LeftOut)>),
+    Taken,
+}
+
+impl Ticket {
+    /// The directory, unless no scout has begun on it or could read it.
+    pub fn take(&self) -> Option<(Listing, LeftOut)> {
+        match std::mem::replace(&mut *lock(&self.state), State::Taken) {
+            State::Read(read) => Some(*read),
+            State::Waiting | State::Taken => None,
+        }
+    }
+
+    fn scout(&self, source: &dyn Source) {
+        let mut state = lock(&self.state);
+        if matches!(*state, State::Waiting)
+            && let Ok((mut listing, left_out)) = Listing::read(source, &self.list)
+        {
+            listing.locate(source);
+            *state = State::Read(Box::new((listing, left_out)));
+        }
+    }
+}
+
+pub(in crate::restore) struct Scouts {
+    tickets: Sender<Weak<Ticket>>,
+    /// How many of a directory's subdirectories are read ahead.
+    pub reach: usize,
+}
+
+impl Scouts {
+    /// Calls `walk` with scouts, which end when it drops them.
+    pub fn beside<T>(source: &dyn Source, workers: usize, walk: impl FnOnce(Self) -> T) -> T {
+        let count =
+            if Budget::of_process().is_tight() { 0 } else { parallel::workers(workers).min(SCOUTS_MAX) };
+        let (tickets, queue) = unbounded::<Weak<Ticket>>();
+        thread::scope(|scope| {
+            for _ in 0..count {
+                let scout =
+                    || queue.iter().filter_map(|ticket| ticket.upgrade()).for_each(|one| one.scout(source));
+                // Without the thread, the walk reads all by itself.
+                let _ = thread::Builder::new().name("scout".into()).spawn_scoped(scope, scout);
+            }
+            walk(Self { tickets, reach: 2 * count })
+        })
+    }
+
+    /// Asks for the directory `list`, unless it is large.
+    pub fn send(&self, list: &ChunkList) -> Option<Arc<Ticket>> {
+        if list.indirect || list.ids.len() > TREE_CHUNKS_MAX {
+            return None;
+        }
+        let ticket = Arc::new(Ticket { list: list.clone(), state: Mutex::new(State::Waiting) });
+        self.tickets.send(Arc::downgrade(&ticket)).ok().map(|()| ticket)
+    }
+}
