@@ -62,6 +62,16 @@ class Bucket(ThreadingHTTPServer):
             tail = f"<IsTruncated>true</IsTruncated><NextContinuationToken>{keys[-1]}</NextContinuationToken>"
         return f"<ListBucketResult>{tail}{rows}</ListBucketResult>".encode()
 
+    def folders(self, prefix: str) -> bytes:
+        """All in one page."""
+        rows, after = [], prefix
+        with self.lock:
+            while (at := bisect.bisect_right(self.keys, after)) < len(self.keys) and self.keys[at].startswith(prefix):
+                folder = prefix + self.keys[at].removeprefix(prefix).split("/")[0] + "/"
+                rows.append(f"<CommonPrefixes><Prefix>{folder}</Prefix></CommonPrefixes>")
+                after = folder + "\x7f"
+        return f"<ListBucketResult><IsTruncated>false</IsTruncated>{''.join(rows)}</ListBucketResult>".encode()
+
     def create(self, key: str, body: bytes) -> bool:
         with self.lock:
             if key in self.rows:
@@ -105,7 +115,9 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         query = {name: values[0] for name, values in parse_qs(urlsplit(self.path).query, True).items()}
         file = self.server.root / self.key()
-        if "list-type" in query:
+        if "delimiter" in query:
+            self.answer("listings", 200, self.server.folders(query["prefix"]))
+        elif "list-type" in query:
             after = query.get("continuation-token", query.get("start-after", ""))
             self.answer("listings", 200, self.server.page(query.get("prefix", ""), after))
         elif set(query) - {"x-id"}:

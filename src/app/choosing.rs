@@ -18,6 +18,7 @@ use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::KIND_DATABASE;
 use crate::repo::snapshot::choose::name::{Base, Filter, SnapshotName};
+use crate::repo::snapshot::choose::outline::Wanted;
 use crate::repo::snapshot::choose::{self, Chosen, SnapshotList};
 use crate::repo::validity::epoch_store;
 use crate::repo::validity::visible::describe_revoked;
@@ -121,8 +122,8 @@ fn or_other_job(
         return chosen;
     }
     let (repository, now) = (reading.repository.repository(), context.clock.now());
-    let own = |_| vec![chosen.host.clone()];
-    let Ok(all) = SnapshotList::read_selected(repository.client(), repository.keyring(), now, own) else {
+    let own = std::slice::from_ref(&chosen.host);
+    let Ok(all) = SnapshotList::read_hosts(repository.client(), repository.keyring(), own) else {
         return chosen;
     };
     let jobs = all.snapshots.iter().filter(|one| one.host == chosen.host && one.job != chosen.job);
@@ -261,24 +262,37 @@ fn print_notes(context: &Context, chosen: Chosen) -> Snapshot {
     chosen.snapshot
 }
 
-/// The snapshots of the hosts and jobs `names`, and at least the newest of all others. Without names, all.
+/// The snapshots of the hosts and jobs `names`, and at least an outline of all others. Without names, all.
 pub fn read_named(repository: &Repository, names: &[String]) -> Result<SnapshotList, Failure> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let select = |mut newest: Vec<Snapshot>| {
         let revoked = epoch_store::newest_intact(client, keyring).unwrap_or_default().revoked;
-        let needs_all =
-            names.is_empty() || members::note_renames(repository, &mut newest, &revoked, |_| true).is_err();
+        let needs_all = members::note_renames(repository, &mut newest, &revoked, |_| true).is_err();
         let is_named = |one: &Snapshot, name: &String| {
-            name.split(['/', '[']).next() == Some(&one.host) || is_selected(name, one)
+            [&one.host, one.current_host()].contains(&host_in(name)) || is_selected(name, one)
         };
-        newest.retain(|one| {
-            needs_all || one.renamed_to.is_some() || names.iter().any(|name| is_named(one, name))
-        });
-        newest.into_iter().map(|one| one.host).collect()
+        // Any host may have begun a job of this name.
+        let may_be_job = |name: &String| {
+            let is_its = |one: &Snapshot| [&one.host, one.current_host()].contains(&host_in(name));
+            !newest.iter().any(is_its)
+                || newest.iter().any(|one| one.job.as_ref() == Some(name) && !is_its(one))
+        };
+        let needs_newest = needs_all || names.iter().any(may_be_job);
+        newest.retain(|one| needs_all || names.iter().any(|name| is_named(one, name)));
+        Wanted { hosts: newest.into_iter().map(|one| one.host).collect(), needs_newest }
     };
-    let mut snapshot_list = SnapshotList::read_selected(client, keyring, SystemClock.now(), select)?;
+    let mut snapshot_list = if names.is_empty() {
+        SnapshotList::read(client, keyring)?
+    } else {
+        SnapshotList::read_wanted(client, keyring, SystemClock.now(), select)?
+    };
     snapshot_list.miss_newest(|one| names.is_empty() || names.iter().any(|name| is_selected(name, one)));
     Ok(snapshot_list)
+}
+
+/// The host in a name such as `HOST/JOB` or `HOST[MACHINE]`.
+fn host_in(name: &str) -> &str {
+    name.split(['/', '[']).next().unwrap_or(name)
 }
 
 /// Lets the jobs of a renamed host count for its new name, unless the old one is among the `names` that were typed.
@@ -289,7 +303,7 @@ pub fn follow_renames(
     names: &[String],
 ) {
     let is_wanted = |(old, new): (&str, &str)| {
-        let is_named = names.iter().any(|name| name.split(['/', '[']).next() == Some(old));
+        let is_named = names.iter().any(|name| host_in(name) == old);
         if is_named {
             let (old, new) = (escape::text(old), escape::text(new));
             context.output.warning(&format!("{old} was renamed: its later snapshots are those of {new}"));

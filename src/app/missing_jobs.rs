@@ -13,6 +13,7 @@ use crate::repo::snapshot::choose::SnapshotList;
 use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Verdict};
 use crate::runbook::library;
 use crate::settings::check::check;
+use crate::sys::parallel;
 use crate::text::escape;
 
 const NO_BACKUP: &str = "there is no backup of it";
@@ -83,6 +84,20 @@ pub fn undrilled(
     Ok(missing)
 }
 
+/// What `find` misses in `snapshot_list`. An outline of the other hosts does not prove that a job has no backup.
+pub fn confirmed(
+    context: &Context,
+    repository: &Repository,
+    snapshot_list: &SnapshotList,
+    find: impl Fn(&SnapshotList) -> Result<Vec<Missing>, Failure>,
+) -> Result<Vec<Missing>, Failure> {
+    let missing = find(snapshot_list)?;
+    if missing.is_empty() || !snapshot_list.is_outline {
+        return Ok(missing);
+    }
+    find(&snapshot_list.with_newest(repository.client(), repository.keyring(), context.clock.now())?)
+}
+
 /// Whether `name` is the job, its host, or `HOST/JOB`.
 pub fn is_named(name: &str, (host, job): &Missing) -> bool {
     name == host || name == job.name || job.job.as_deref() == Some(name)
@@ -90,13 +105,16 @@ pub fn is_named(name: &str, (host, job): &Missing) -> bool {
 
 /// The published configurations, by the host that published them.
 fn configurations(context: &Context, repository: &Repository) -> Result<BTreeMap<String, String>, Failure> {
-    let mut texts = BTreeMap::new();
-    for (file, publisher) in library::published_files(repository.client())? {
-        if file != CONFIGURATION {
-            continue;
-        }
-        let name = format!("{file}@{publisher}");
-        match library::fetch(repository.client(), repository.keyring(), &name, None) {
+    let (client, mut texts) = (repository.client(), BTreeMap::new());
+    let files = library::published_files(client)?.into_iter();
+    let publishers: Vec<String> =
+        files.filter(|(file, _)| file == CONFIGURATION).map(|(_, host)| host).collect();
+    let fetch = |publisher: &String| {
+        library::fetch(client, repository.keyring(), &format!("{CONFIGURATION}@{publisher}"), None)
+    };
+    let all = parallel::map(client.at_once(publishers.len()), &publishers, fetch);
+    for (publisher, fetched) in publishers.into_iter().zip(all) {
+        match fetched {
             Ok(fetched) => drop(texts.insert(publisher, fetched.published.text)),
             Err(error) => warn(context, &publisher, Failure::from(&error).message()),
         }

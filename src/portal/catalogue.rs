@@ -4,7 +4,7 @@
 //! one above it, so no path, link, search or comparison can reach anything else. The way to the folder follows
 //! no link: its owner could have put one in its place.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::PathBuf;
 
@@ -113,6 +113,8 @@ pub struct Catalogue {
     pub(super) shown: Vec<Shown>,
     /// Why snapshots are left out.
     pub(super) damage: Vec<String>,
+    /// The hosts whose snapshots have not all been read, each with the names under which it has stored them.
+    pub(super) closed: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl Catalogue {
@@ -125,16 +127,22 @@ impl Catalogue {
     ) -> Result<Self, BrowseError> {
         let skipped = list.damage(|host| share.is_none_or(|share| is_host(&share.host, host)));
         let mut damage = Vec::from_iter(skipped.map(|skipped| skipped.text));
+        let is_shared =
+            |one: &Snapshot, share: &Share| is_machine(&share.host, one) || host_of(one) == share.host;
+        let mut closed: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        for one in list.snapshots.iter().filter(|one| list.is_abridged(one)) {
+            if share.is_none_or(|share| is_shared(one, share)) {
+                let host = share.map_or_else(|| host_of(one), |share| share.host.clone());
+                closed.entry(host).or_default().insert(one.host.clone());
+            }
+        }
         let Some(share) = share else {
-            return Ok(Self { shown: list.snapshots.iter().map(Shown::whole).collect(), damage });
+            let open = list.snapshots.iter().map(Shown::whole).filter(|one| !closed.contains_key(&one.host));
+            return Ok(Self { shown: open.collect(), damage, closed });
         };
         let known: HashMap<SnapshotId, &Shown> =
             earlier.shown.iter().map(|one| (one.snapshot.id, one)).collect();
-        let own: Vec<&Snapshot> = list
-            .snapshots
-            .iter()
-            .filter(|one| is_machine(&share.host, one) || host_of(one) == share.host)
-            .collect();
+        let own: Vec<&Snapshot> = list.snapshots.iter().filter(|one| is_shared(one, share)).collect();
         let readers = reading.repository.repository().client().at_once(own.len()).max(reading.threads);
         let found = parallel::map(readers, &own, |snapshot| match known.get(&snapshot.id) {
             Some(shown) if shown.snapshot.renamed_to == snapshot.renamed_to => Ok(Some(Shown::clone(shown))),
@@ -149,7 +157,7 @@ impl Catalogue {
                 found => shown.extend(found?),
             }
         }
-        Ok(Self { shown, damage })
+        Ok(Self { shown, damage, closed })
     }
 
     /// The hosts, with machines of the same name told apart.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use crossbeam_channel::bounded;
 
 use crate::base::error_kind::{ErrorKind, chain};
+use crate::base::ids::SnapshotId;
 use crate::base::lru::Lru;
 use crate::base::monitor::{Interrupt, Silent};
 use crate::browse::growth::Growth;
@@ -17,10 +18,15 @@ use crate::browse::sizes::Sizes;
 use crate::health::picture::Health;
 use crate::portal::access::Access;
 use crate::portal::catalogue::{Catalogue, Share};
-use crate::repo::following::{SnapshotWatch, Source, Unread};
-use crate::repo::hosts::members;
+use crate::repo::following::watch::SnapshotWatch;
+use crate::repo::following::{Source, Unread};
+use crate::repo::hosts::{self, members};
 use crate::repo::keys::revoke::{self, RevokeError};
+use crate::repo::layout::host_for_key;
 use crate::repo::read::IndexedRepository;
+use crate::repo::snapshot::belongs;
+use crate::repo::snapshot::choose::name::plain;
+use crate::repo::snapshot::choose::outline::Wanted;
 use crate::repo::tree::Entry;
 use crate::sys::errand::Errand;
 use crate::sys::parallel::{self, lock};
@@ -72,10 +78,11 @@ impl Site {
         options: SiteOptions,
     ) -> Result<Arc<Self>, Unread> {
         let source = Arc::new(Source::new(indexed));
+        let hosts = options.share.iter().map(|share| plain(&share.host).to_owned()).collect();
         let site = Self {
             access,
             options,
-            watch: SnapshotWatch::new(Arc::clone(&source)),
+            watch: SnapshotWatch::new(Arc::clone(&source), Wanted { hosts, needs_newest: false }),
             source,
             sizes: Sizes::default(),
             growth: Mutex::new(Lru::new(GROWTH_ROWS_MAX)),
@@ -88,7 +95,24 @@ impl Site {
             has_met_damage: AtomicBool::new(false),
         };
         site.load()?;
+        // The host may have had another name before.
+        site.options.share.iter().try_for_each(|share| site.enter(&share.host, None))?;
         Ok(Arc::new(site))
+    }
+
+    /// Reads the snapshots of `host`, and of the host that has made `snapshot`, if they are closed.
+    pub(super) fn enter(&self, host: &str, snapshot: Option<SnapshotId>) -> Result<(), Unread> {
+        let catalogue = self.catalogue();
+        let has_made = |name: &String| snapshot.is_some_and(|id| belongs(&host_for_key(name), &id));
+        let meant =
+            catalogue.closed.iter().filter(|(shown, names)| *shown == host || names.iter().any(has_made));
+        let wanted =
+            Wanted { hosts: meant.flat_map(|(_, names)| names).cloned().collect(), needs_newest: false };
+        if wanted.hosts.is_empty() {
+            return Ok(());
+        }
+        self.watch.open(wanted);
+        self.load()
     }
 
     pub fn catalogue(&self) -> Arc<Catalogue> {
@@ -154,7 +178,11 @@ impl Site {
         });
     }
 
+    /// `None` too if it would take every record of a long history.
     pub(super) fn health(self: &Arc<Self>) -> Option<Arc<Health>> {
+        if !self.catalogue().closed.is_empty() && !hosts::is_cached(self.source.repository()) {
+            return None;
+        }
         let site = Arc::clone(self);
         self.judging.run(LOOK_PAUSE, LOOK_PATIENCE, move || {
             let health = (site.options.status)();

@@ -10,7 +10,7 @@ use crate::app::choosing::{self, follow_renames, read_named};
 use crate::app::context::{Context, RepositoryChoice};
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::app::guarding::safeguards;
-use crate::app::missing_jobs::{Missing, is_named, undrilled};
+use crate::app::missing_jobs::{Missing, confirmed, is_named, undrilled};
 use crate::app::operator::{People, operator};
 use crate::app::output::Output;
 use crate::app::plan_file::read;
@@ -106,12 +106,11 @@ fn drill(
 ) -> Result<Drill, Failure> {
     context.interrupt()?;
     let (started, state_dir) = (context.clock.now(), context.state_dir()?);
-    let repository = opening::able(context, None, Role::Restorer, "restoring files")?;
-    let remembering = repository.remembering();
+    let repository = opening::able(context, None, Role::Restorer, "restoring files")?.remembering_snapshots();
     let snapshot_list =
-        read_named(&remembering, if request.fleet || request.is_of_all() { &[] } else { &request.names })?;
-    let others = Others::read(context, &remembering, &snapshot_list)?;
-    let (subjects, missing) = subjects(request, context, &remembering, &others, snapshot_list)?;
+        read_named(&repository, if request.fleet || request.is_of_all() { &[] } else { &request.names })?;
+    let others = Others::read(context, &repository, &snapshot_list)?;
+    let (subjects, missing) = subjects(request, context, &repository, &others, snapshot_list)?;
     let time: String = format::utc(started).chars().filter(|c| !"-:".contains(*c)).collect();
     let id = format!("{time}-{}", hex::encode(&random_bytes::<4>()));
     let (scratch, leftovers) = Scratch::create(&state_dir, &place(request, context), &id)?;
@@ -209,8 +208,11 @@ fn subjects(
         let chosen = if request.random { all[number as usize] } else { snapshot };
         Subject::Snapshot(Box::new(chosen.clone()))
     };
-    let mut missing = undrilled(context, repository, &snapshot_list)?;
-    missing.retain(|job| request.is_of_all() || request.names.iter().any(|name| is_named(name, job)));
+    let mut missing = confirmed(context, repository, &snapshot_list, |snapshot_list| {
+        let mut missing = undrilled(context, repository, snapshot_list)?;
+        missing.retain(|job| request.is_of_all() || request.names.iter().any(|name| is_named(name, job)));
+        Ok(missing)
+    })?;
     others.correct(&mut missing, request, now);
     for one in snapshot_list.unreadable.iter().filter(|one| snapshot_list.missing.contains(&one.id)) {
         let mut lost = Rehearsal { name: one.host.clone(), ..Rehearsal::default() };
@@ -301,7 +303,8 @@ fn reduced(
     }
     let (client, config) = opening::in_use(context, &left)?;
     let fingerprint = own.config().fingerprint().to_hex();
-    Ok(Repository::from_parts(client, config?, own.keyring().clone(), Some(&fingerprint), paths)?)
+    Ok(Repository::from_parts(client, config?, own.keyring().clone(), Some(&fingerprint), paths)?
+        .remembering_snapshots())
 }
 
 /// Rehearses every subject. Returns the repository to store the evidence in, the results, and whether all

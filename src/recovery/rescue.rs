@@ -120,7 +120,7 @@ fn rescue(
     context.interrupt()?;
     let state_dir = context.state_dir()?;
     let _lock = hosts::lock(&state_dir)?;
-    let repository = opening::able(context, None, Role::Restorer, "restoring files")?;
+    let repository = opening::able(context, None, Role::Restorer, "restoring files")?.remembering_snapshots();
     let is_selected = |names: &[String], target: &PathBuf| {
         (request.names.is_empty() || request.names == names)
             && request.target.as_ref().is_none_or(|wanted| absolute(wanted) == *target)

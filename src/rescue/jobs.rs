@@ -47,11 +47,17 @@ pub struct Job<'a> {
 /// The name of a dump, and why it is not restored.
 type MissingDump = (String, String);
 
-/// All jobs of all hosts.
-pub fn jobs<'a>(snapshot_list: &'a SnapshotList, reading: &Reading<'_>, now: Timestamp) -> Vec<Job<'a>> {
+/// The jobs whose newest snapshot `is_wanted`.
+pub fn jobs<'a>(
+    snapshot_list: &'a SnapshotList,
+    reading: &Reading<'_>,
+    now: Timestamp,
+    is_wanted: impl Fn(&Snapshot) -> bool,
+) -> Vec<Job<'a>> {
     snapshot_list
         .newest_of_each(now)
         .into_iter()
+        .filter(|newest| is_wanted(newest))
         .map(|newest| Job::of(newest, snapshot_list, reading))
         .collect()
 }

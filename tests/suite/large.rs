@@ -1,7 +1,7 @@
 //! In a large repository a machine without a cache fetches what it reads, and gets the same answers.
 
 #[path = "../../benches/fill/generate.rs"]
-mod generate;
+pub mod generate;
 
 use std::fs;
 use std::process::Command;
@@ -35,7 +35,7 @@ pub fn ok(world: &World, line: &str) -> Run {
     run
 }
 
-fn pruned(shape: Shape) -> World {
+pub fn pruned(shape: Shape) -> World {
     let world = World::new();
     fill(&world.path(""), shape).unwrap();
     assert!(!ok(&world, "prune").stderr.contains("warning"));
@@ -65,7 +65,7 @@ fn repository(world: &World) -> Repository {
     open(&world.path("repo"), &world.path("identity"))
 }
 
-fn as_new_machine(world: &World) {
+pub fn as_new_machine(world: &World) {
     for dir in ["cache", "state", "out"] {
         let _ = fs::remove_dir_all(world.path(dir));
     }
@@ -79,12 +79,17 @@ pub fn upload(world: &World, fake: &Fake) {
         .for_each(|(key, body)| fake.put_behind(&format!("pre/fix/{key}"), body));
 }
 
-/// Runs a command on the copy in `fake`, and returns its requests too.
-pub fn remotely(world: &World, fake: &Fake, line: &str) -> (Run, Vec<String>) {
+/// A command for the copy in `fake`.
+pub fn in_bucket(world: &World, fake: &Fake, line: &str) -> Command {
     let mut command = world.command(&line.split(' ').collect::<Vec<_>>());
     command.env("LIFEBOAT_REPO", format!("s3://{}", fake.url())).env("AWS_EC2_METADATA_DISABLED", "true");
     command.env("AWS_ACCESS_KEY_ID", "id").env("AWS_SECRET_ACCESS_KEY", "secret");
-    let (before, run) = (fake.log().len(), finish(command));
+    command
+}
+
+/// Runs a command on the copy in `fake`, and returns its requests too.
+pub fn remotely(world: &World, fake: &Fake, line: &str) -> (Run, Vec<String>) {
+    let (before, run) = (fake.log().len(), finish(in_bucket(world, fake, line)));
     assert_eq!(run.status, Some(0), "{line}: {run:?}");
     (run, fake.log().split_off(before))
 }

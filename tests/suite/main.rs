@@ -152,6 +152,7 @@ mod large;
 mod life;
 mod lines;
 mod loads;
+mod long;
 mod mass_change;
 mod memory;
 mod monitors;

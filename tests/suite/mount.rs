@@ -32,7 +32,7 @@ pub fn can_fuse() -> bool {
 }
 
 /// A running `lifeboat mount`, in a mount namespace of its own, so that no other test sees or holds it.
-struct Mount {
+pub struct Mount {
     child: Option<Child>,
     /// The mount point, as it is reached from here.
     root: PathBuf,
@@ -43,7 +43,7 @@ impl Mount {
         Self::of(&world.command(&[&["mount", "mnt", "--json"], more].concat()))
     }
 
-    fn of(plain: &Command) -> Self {
+    pub fn of(plain: &Command) -> Self {
         let mut command = Command::new("unshare");
         command.args(["--mount", "--propagation", "private"]).arg(plain.get_program()).args(plain.get_args());
         command.env_clear().envs(plain.get_envs().map(|(name, value)| (name, value.unwrap())));
@@ -57,7 +57,7 @@ impl Mount {
         Self { child: Some(child), root }
     }
 
-    fn path(&self, below: impl AsRef<Path>) -> PathBuf {
+    pub fn path(&self, below: impl AsRef<Path>) -> PathBuf {
         self.root.join(below.as_ref().strip_prefix("/").unwrap_or(below.as_ref()))
     }
 
@@ -69,7 +69,7 @@ impl Mount {
         Run { status: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
     }
 
-    fn end_well(self) {
+    pub fn end_well(self) {
         let run = self.end();
         assert_eq!((run.status, &run.stderr[..]), (Some(0), ""), "{run:?}");
     }
@@ -100,7 +100,7 @@ fn sh(directory: &Path, script: &str) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-fn names(directory: &Path) -> Vec<String> {
+pub fn names(directory: &Path) -> Vec<String> {
     let listed = fs::read_dir(directory).unwrap();
     let mut names: Vec<String> =
         listed.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();

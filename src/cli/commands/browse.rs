@@ -24,6 +24,7 @@ use crate::portal::catalogue::Share;
 use crate::portal::server::serve;
 use crate::portal::site::{Site, SiteOptions};
 use crate::repo::open::Repository;
+use crate::repo::open::prefetch::Purpose;
 use crate::settings::global::{GlobalArgs, opening_options};
 use crate::settings::values::parse_duration;
 use crate::store::directory_of;
@@ -105,7 +106,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             ask.send(Some(reply)).ok().and_then(|()| replied.recv().ok())
         }),
     };
-    let indexed = repository.clone().load_index()?;
+    let indexed = repository.clone().load_for_reading(Purpose::Other)?;
     let access = Access::create(args.url.clone().unwrap_or_else(|| PublicUrl::of(address)), args.expires);
     let site =
         Site::open(indexed, access, options).map_err(|unread| Failure::new(unread.kind, unread.why))?;

@@ -18,6 +18,7 @@ use crate::base::role::Role;
 use crate::browse::reading::Reading;
 use crate::cli::values::parse_snapshot_path;
 use crate::mount::{MountError, Options, Shown, mount};
+use crate::repo::open::prefetch::Purpose;
 use crate::repo::read::IndexedRepository;
 use crate::settings::values::SnapshotPath;
 use crate::sys::error::SysError;
@@ -64,7 +65,8 @@ pub struct Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let interrupt = context.interrupt()?;
-    let indexed = opening::able(context, None, Role::Restorer, "reading files")?.load_index()?;
+    let indexed =
+        opening::able(context, None, Role::Restorer, "reading files")?.load_for_reading(Purpose::Other)?;
     let shown = shown(args, context, &indexed)?;
     let snapshot = match &shown {
         Shown::All(_) => None,

@@ -63,18 +63,19 @@ pub fn choose(
     }
 }
 
-/// Drops unreadable snapshots until each job's newest is readable. Returns the dropped snapshots
-/// with the reasons.
+/// Drops unreadable snapshots until the newest of each job that `is_wanted` is readable. Returns the dropped
+/// snapshots with the reasons.
 pub fn leave_unreadable(
     reading: &Reading<'_>,
     snapshot_list: &mut SnapshotList,
     now: Timestamp,
+    is_wanted: impl Fn(&Snapshot) -> bool,
 ) -> Result<Vec<(Snapshot, String)>, BrowseError> {
     let (mut readable, mut lost) = (HashSet::new(), Vec::new());
     loop {
         let before = lost.len();
         for one in snapshot_list.newest_of_each(now) {
-            if readable.contains(&one.id) {
+            if readable.contains(&one.id) || !is_wanted(one) {
                 continue;
             }
             match look_at(reading, one) {

@@ -71,6 +71,7 @@ impl Files {
         if let Some(file) = alone.as_ref().and_then(|_| cached()) {
             return Ok(file);
         }
+        repository.expect_snapshot(dir.top.snapshot);
         let extents = Extents::of(repository, &entry)?;
         let attributes: usize = entry.xattrs.iter().map(|(name, value)| name.len() + value.len()).sum();
         let bytes =

@@ -2,18 +2,22 @@
 //!
 //! The store is asked again when somebody lists one of them, follows `latest` or misses a name. An idle mount
 //! sends no requests, and while the store is away the last listing stays.
+//!
+//! In a long history, a host's directory is *closed* until somebody enters it, and so is the top's `latest`.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::time::{Clock as _, Timestamp};
-use crate::repo::following::{SnapshotWatch, Source, Unread};
+use crate::repo::following::watch::SnapshotWatch;
+use crate::repo::following::{Source, Unread};
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::choose::name::{Filter, SnapshotName};
+use crate::repo::snapshot::choose::name::{self, Filter, SnapshotName};
+use crate::repo::snapshot::choose::outline::Wanted;
 use crate::repo::snapshot::choose::{SnapshotList, host_of};
 use crate::repo::tree::ChunkList;
 use crate::sys::clock::SystemClock;
@@ -44,6 +48,8 @@ pub struct Shelf {
     /// That of the newest snapshot below.
     pub time: Timestamp,
     pub items: BTreeMap<String, (Item, Timestamp)>,
+    /// What must be read before it can be shown whole.
+    closed: Option<Wanted>,
 }
 
 pub struct Shelves {
@@ -62,8 +68,12 @@ struct Listing {
 impl Shelves {
     pub fn open(source: Arc<Source>, filter: Filter) -> Result<Self, Unread> {
         let repository = source.repository().clone();
-        let listing =
-            Listing { watch: SnapshotWatch::new(source), repository, filter, shelves: Mutex::default() };
+        let hosts: BTreeSet<String> = filter.hosts.iter().map(|host| name::plain(host).to_owned()).collect();
+        // An outline does not show which hosts have begun a job or a tag lately.
+        let needs_newest =
+            hosts.is_empty() && Filter { machine: None, ..filter.clone() } != Filter::default();
+        let watch = SnapshotWatch::new(source, Wanted { hosts, needs_newest });
+        let listing = Listing { watch, repository, filter, shelves: Mutex::default() };
         listing.read()?;
         Ok(Self { listing: Arc::new(listing), looking: Errand::default() })
     }
@@ -71,6 +81,16 @@ impl Shelves {
     /// The directory `path` as it was last seen; empty if it is gone. The top has the empty path.
     pub fn get(&self, path: &str) -> Arc<Shelf> {
         lock(&self.listing.shelves).get(path).cloned().unwrap_or_default()
+    }
+
+    /// Reads the directory `path` if it is closed, however long that takes. Returns false if that has failed.
+    pub fn enter(&self, path: &str) -> bool {
+        let Some(wanted) = self.get(path).closed.clone() else { return true };
+        self.listing.watch.open(wanted);
+        let warn = |unread: &Unread| {
+            self.listing.repository.listener().warn(&format!("snapshots cannot be listed: {}", unread.why));
+        };
+        self.listing.read().inspect_err(warn).is_ok()
     }
 
     /// Looks for new and forgotten snapshots.
@@ -93,16 +113,16 @@ impl Listing {
                 self.repository.listener().warn(&skipped.text);
             }
             list.snapshots.retain(|snapshot| self.filter.fits(snapshot));
-            *lock(&self.shelves) = arrange(&list.snapshots, &self.filter, SystemClock.now());
+            *lock(&self.shelves) = arrange(&list, &self.filter, SystemClock.now());
             Ok(())
         })
     }
 }
 
-/// Every directory above `snapshots`, by its path.
-fn arrange(snapshots: &[Snapshot], filter: &Filter, now: Timestamp) -> HashMap<String, Arc<Shelf>> {
+/// Every directory above the snapshots of `list`, by its path.
+fn arrange(list: &SnapshotList, filter: &Filter, now: Timestamp) -> HashMap<String, Arc<Shelf>> {
     let mut shelves: HashMap<String, (Shelf, SnapshotList)> = HashMap::new();
-    for snapshot in snapshots {
+    for snapshot in &list.snapshots {
         let (names, Some(root)) = (names_of(snapshot), snapshot.root.read()) else { continue };
         for (depth, name) in names.iter().enumerate() {
             let (shelf, below) = shelves.entry(names[..depth].join("/")).or_default();
@@ -114,10 +134,15 @@ fn arrange(snapshots: &[Snapshot], filter: &Filter, now: Timestamp) -> HashMap<S
             shelf.items.insert(name.clone(), (item, snapshot.time));
             shelf.time = snapshot.time;
             below.snapshots.push(snapshot.clone());
+            if list.is_abridged(snapshot) && (depth > 0 || list.is_outline) {
+                let closed = shelf.closed.get_or_insert_default();
+                closed.needs_newest = depth == 0;
+                closed.hosts.extend((depth > 0).then(|| snapshot.host.clone()));
+            }
         }
     }
     let finish = |(path, (mut shelf, below)): (String, (Shelf, SnapshotList))| {
-        if let Ok(chosen) = below.choose(&SnapshotName::LATEST, filter, now) {
+        if let (None, Ok(chosen)) = (&shelf.closed, below.choose(&SnapshotName::LATEST, filter, now)) {
             let target = names_of(&chosen.snapshot)[path.split_terminator('/').count()..].join("/");
             shelf.items.insert(LATEST.into(), (Item::Latest(target), chosen.snapshot.time));
         }

@@ -164,7 +164,10 @@ impl Trees {
         if let Some(tree) = cached() {
             return Ok(tree);
         }
-        let text = self.source.read(|repository| Ok(repository.read_tree_bytes(list)?))?;
+        let text = self.source.read(|repository| {
+            repository.expect_snapshot(dir.top.snapshot);
+            Ok(repository.read_tree_bytes(list)?)
+        })?;
         let tree = Arc::new(Tree::parse(text).map_err(ReadError::Tree)?);
         let bytes = tree.text.len() + size_of_val(&tree.lines[..]) + OVERHEAD_BYTES;
         lock(&self.cache).insert(*key, Arc::clone(&tree), bytes as u64);

@@ -108,6 +108,10 @@ impl View {
             }
             (Node::Shelf(path), Some(shelves)) => {
                 let name = str::from_utf8(name).map_err(|_| Refusal::NotFound)?;
+                // The top names all hosts even while it is closed.
+                if (name == LATEST || !path.is_empty()) && !shelves.enter(&path) {
+                    return Err(Refusal::Unread);
+                }
                 if name == LATEST || !shelves.get(&path).items.contains_key(name) {
                     shelves.look();
                 }
@@ -143,6 +147,9 @@ impl View {
                 }
             }
             (Node::Shelf(path), Some(shelves)) => {
+                if !path.is_empty() && !shelves.enter(&path) {
+                    return Err(Refusal::Unread);
+                }
                 if after == 0 {
                     shelves.look();
                 }

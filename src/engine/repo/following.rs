@@ -1,8 +1,10 @@
-//! A repository for a reader that runs for long: its index and its snapshots are loaded again when they change.
+//! A repository for a reader that runs for long: its index is loaded again when it changes.
 //!
 //! A reader holds no lock, so `prune` may move chunks and delete packs under it. Chunks get new places only
 //! through new segments. So what cannot be read is damaged only if the store has no segment that is new to
 //! us.
+
+pub mod watch;
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,10 +14,8 @@ use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::SegmentName;
 use crate::index::segment::segment_name;
 use crate::repo::open::Repository;
+use crate::repo::open::prefetch::Purpose;
 use crate::repo::read::{IndexedRepository, ReadError};
-use crate::repo::snapshot::SnapshotError;
-use crate::repo::snapshot::choose::SnapshotList;
-use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 use crate::sys::parallel::lock;
 
@@ -57,7 +57,7 @@ impl Source {
     pub fn new(indexed: IndexedRepository) -> Self {
         Self {
             repository: indexed.repository().clone(),
-            segments: Mutex::new(indexed.index().segments()),
+            segments: Mutex::new(indexed.listed_segments()),
             generation: AtomicU64::new(0),
             current: Mutex::new(Arc::new(indexed)),
         }
@@ -89,7 +89,8 @@ impl Source {
             return Err(Unread::new(ErrorKind::NoRepository, "the repository is gone; is its disk mounted?"));
         }
         if !listed.is_subset(&known) {
-            let loaded = self.current().repository().with_newest_keys().and_then(Repository::load_index);
+            let newest = self.current().repository().with_newest_keys();
+            let loaded = newest.and_then(|repository| repository.load_for_reading(Purpose::Other));
             let loaded = loaded.map_err(|error| Unread::new(error.kind(), chain(&error)))?;
             *lock(&self.current) = Arc::new(loaded);
             self.generation.fetch_add(1, Ordering::Release);
@@ -116,48 +117,5 @@ impl Source {
             }
         }
         read(&self.current())
-    }
-}
-
-/// Looks for new and forgotten snapshots.
-pub struct SnapshotWatch {
-    source: Arc<Source>,
-    /// The repository, with a cache of the snapshots' records.
-    repository: Repository,
-    /// The objects that the last list was made from.
-    objects: Mutex<Option<Vec<Key>>>,
-}
-
-impl SnapshotWatch {
-    pub fn new(source: Arc<Source>) -> Self {
-        Self { repository: source.repository().remembering(), source, objects: Mutex::default() }
-    }
-
-    /// Gives the snapshots to `take`, unless they are those that it has last accepted.
-    pub fn look(&self, take: impl FnOnce(SnapshotList) -> Result<(), Unread>) -> Result<(), Unread> {
-        let client = self.repository.client();
-        let unread = |error: SnapshotError| Unread::new(error.kind(), chain(&error));
-        let mut objects = Vec::new();
-        let (snapshots, decisions) = client.beside(
-            || client.list(ObjectKind::Snapshot.prefix()),
-            || client.list(ObjectKind::Decision.prefix()),
-        );
-        for listed in [snapshots, decisions] {
-            objects
-                .extend(listed.map_err(SnapshotError::Store).map_err(unread)?.into_iter().map(|one| one.key));
-        }
-        if lock(&self.objects).as_ref() == Some(&objects) {
-            return Ok(());
-        }
-        let newest = self.source.current().repository().with_newest_keys();
-        let newest = newest.map_err(|error| Unread::new(error.kind(), chain(&error)))?;
-        let keyring = newest.keyring();
-        // A snapshot's segments are stored before it, so the index has those of all that are listed here.
-        let (list, renewed) = client.beside(|| SnapshotList::read(client, keyring), || self.source.renew());
-        let list = list.map_err(unread)?;
-        renewed?;
-        take(list)?;
-        *lock(&self.objects) = Some(objects);
-        Ok(())
     }
 }

@@ -132,11 +132,20 @@ impl Repository {
 
     /// A clone that caches small objects; see [`Client::remembering`].
     pub fn remembering(&self) -> Self {
+        self.caching_with(self.client.remembering())
+    }
+
+    /// A clone for a run that looks up its snapshots again at each step: the ledger is fetched only once.
+    pub fn remembering_snapshots(&self) -> Self {
+        self.caching_with(self.client.remembering_only(&[ObjectKind::Snapshot, ObjectKind::Epoch]))
+    }
+
+    fn caching_with(&self, client: Client) -> Self {
         // Without exclusive create, another machine may overwrite an epoch record.
         if !self.config.has_exclusive_create() {
             return self.clone();
         }
-        Self { client: self.client.remembering(), ..self.clone() }
+        Self { client, ..self.clone() }
     }
 
     /// The same repository with its newest keys, for a process that outlasts a `key rotate`.

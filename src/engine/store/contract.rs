@@ -141,6 +141,15 @@ fn listings_are_complete_and_sorted(client: &Client) {
     for prefix in ["", "packs/", "packs/00/", "a/", "none/", "config/"] {
         assert_eq!(listed(prefix), expected(prefix), "listing of {prefix:?}");
     }
+    for (prefix, expected) in [("packs/", &["00", "ff"][..]), ("a/", &["b0"]), ("none/", &[])] {
+        if let Some(folders) = client.folders(prefix) {
+            assert_eq!(
+                Vec::from_iter(folders.expect("a listing of folders")),
+                expected,
+                "folders of {prefix:?}"
+            );
+        }
+    }
     for wrong in ["packs", "/", "../", "packs//", "packs/../"] {
         let list = client.list(wrong);
         assert!(matches!(list, Err(StoreError::InvalidKey { .. })), "{wrong:?} is no prefix: {list:?}");

@@ -1,5 +1,7 @@
 //! Sends requests concurrently to remote stores, and sequentially to local directories.
 
+use std::collections::BTreeSet;
+
 use crate::store::DELETE_BATCH_MAX;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -22,6 +24,11 @@ impl Client {
     /// Calls both functions, at the same time if that saves a round trip.
     pub fn beside<A: Send, B>(&self, first: impl Fn() -> A + Sync, second: impl FnOnce() -> B) -> (A, B) {
         if self.is_distant() { process::beside(first, second) } else { (first(), second()) }
+    }
+
+    /// See [`crate::store::Store::folders`].
+    pub fn folders(&self, prefix: &str) -> Option<Result<BTreeSet<String>, StoreError>> {
+        Some(self.finish(self.store().folders(prefix)?))
     }
 
     /// Deletes `keys`, in any order. If a batch fails, its keys are deleted one by one: not every server

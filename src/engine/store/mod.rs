@@ -41,6 +41,7 @@ pub mod ssh;
 pub mod tuning;
 pub mod vault;
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::future::Future;
 use std::ops::Range;
@@ -126,6 +127,12 @@ pub trait Store: Send + Sync + fmt::Debug {
 
     /// Every object whose key begins with `prefix`, sorted by key. `prefix` is empty or ends in `/`.
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>>;
+
+    /// The names of the folders right below `prefix`, perhaps with some that are empty; `None` if that is no
+    /// faster than listing all objects.
+    fn folders<'a>(&'a self, _prefix: &'a str) -> Option<StoreFuture<'a, BTreeSet<String>>> {
+        None
+    }
 
     /// Removes the object; also `Ok` if there is none.
     fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()>;

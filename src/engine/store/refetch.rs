@@ -11,6 +11,8 @@ use crate::base::error_kind::ErrorKind;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
+use crate::store::recall::Recall;
 
 /// Maximum refetches. If one read in ten arrives damaged, only one in ten thousand fails every time.
 pub const REFETCHES_MAX: u32 = 3;
@@ -23,6 +25,13 @@ impl Client {
     pub fn remembering(&self) -> Client {
         let mut client = self.clone();
         client.recall.get_or_insert_default();
+        client
+    }
+
+    /// Like [`Client::remembering`], for objects of these `kinds` alone.
+    pub fn remembering_only(&self, kinds: &'static [ObjectKind]) -> Client {
+        let mut client = self.clone();
+        client.recall = Some(Recall::of_kinds(kinds));
         client
     }
 

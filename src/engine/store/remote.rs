@@ -12,6 +12,7 @@ mod attempts;
 mod reads;
 mod vault;
 
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::ops::Range;
@@ -332,6 +333,12 @@ impl Store for RemoteStore {
 
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
         self.repeat(self.task(Action::List, prefix, 0), nothing, move || self.inner.list(prefix))
+    }
+
+    /// Not retried: the caller falls back to the whole listing, which is.
+    fn folders<'a>(&'a self, prefix: &'a str) -> Option<StoreFuture<'a, BTreeSet<String>>> {
+        let (task, listing) = (self.task(Action::List, prefix, 0), self.inner.folders(prefix)?);
+        Some(Box::pin(async move { self.attempt(&task, &Attempts::begin(self), listing, nothing).await }))
     }
 
     fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {

@@ -92,11 +92,13 @@ fn stop(
 ) -> Result<(SnapshotId, Stop), WalError> {
     let reading = Reading { monitor: context.monitor, ..reading(context.indexed, context.interrupt) };
     let (named, repository) = (base_of(snapshot, dump)?, context.indexed.repository());
+    // Other hosts matter only if one of them may have to stand in with its base backup.
+    let hosts = if known_fault(dump).is_some() { &[] } else { std::slice::from_ref(&snapshot.host) };
     // Nobody has chosen the snapshot of a rescue.
     let all = context
         .file
         .is_compared
-        .then(|| SnapshotList::read(repository.client(), repository.keyring()).ok())
+        .then(|| SnapshotList::read_hosts(repository.client(), repository.keyring(), hosts).ok())
         .flatten();
     let mut bases = all.as_ref().map(|all| earlier(all, &named)).unwrap_or_default();
     if wanted.target == Moment::Latest {

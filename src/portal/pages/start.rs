@@ -11,9 +11,11 @@ use crate::text::format;
 use crate::text::html::escape;
 
 pub fn page(visit: &Visit<'_>) -> Page {
-    let mut saved: BTreeMap<&str, (u64, Timestamp)> = BTreeMap::new();
+    // Of a closed host only the name is known.
+    let mut saved: BTreeMap<&str, Option<(u64, Timestamp)>> =
+        visit.catalogue.closed.keys().map(|host| (host.as_str(), None)).collect();
     for shown in &visit.catalogue.shown {
-        let (count, newest) = saved.entry(&shown.host).or_default();
+        let (count, newest) = saved.entry(&shown.host).or_default().get_or_insert_default();
         (*count, *newest) = (*count + 1, shown.snapshot.time);
     }
     let (mut body, mut heading) = (String::new(), "Hosts");
@@ -26,14 +28,14 @@ pub fn page(visit: &Visit<'_>) -> Page {
         }
         heading = "Hosts that are not watched";
     }
-    let row = |(host, (count, newest)): (&&str, &(u64, Timestamp))| {
+    let row = |(host, known): (&&str, &Option<(u64, Timestamp)>)| {
         vec![
             link(&calendar_href(host), &escape(host)),
-            format::counted(*count, "snapshot", "snapshots"),
-            local(*newest, DAY_AND_MINUTE),
+            known.map(|(count, _)| format::counted(count, "snapshot", "snapshots")).unwrap_or_default(),
+            known.map(|(_, newest)| local(newest, DAY_AND_MINUTE)).unwrap_or_default(),
         ]
     };
-    if visit.catalogue.shown.is_empty() {
+    if visit.catalogue.shown.is_empty() && visit.catalogue.closed.is_empty() {
         body.push_str("<p>The repository has no snapshots yet.</p>");
     } else if !saved.is_empty() {
         body.push_str(&format!(

@@ -32,10 +32,14 @@ pub struct Worker<'a> {
 impl Worker<'_> {
     pub fn answer(&self, name: &str, caller: Caller) {
         let is_listing = !self.query.has("s") && !self.site.source.repository().client().is_distant();
-        self.site.look(is_listing || self.is_unlisted());
-        let made = self.visit(|visit| match name {
-            "download" => Download::prepare(visit),
-            _ => pages::page(name, visit).map(Err),
+        let entered = self.site.enter(self.query.text("host"), snapshot_id(self.query));
+        let entered = entered.inspect_err(|unread| self.site.report(unread.kind, &unread.why));
+        let made = entered.map_err(|unread| Refusal::Unread(unread, None)).and_then(|()| {
+            self.site.look(is_listing || self.is_unlisted());
+            self.visit(|visit| match name {
+                "download" => Download::prepare(visit),
+                _ => pages::page(name, visit).map(Err),
+            })
         });
         let answer = match made {
             Ok(Ok(download)) if self.is_head => {
@@ -82,6 +86,7 @@ impl Worker<'_> {
     fn visit<T>(&self, mut act: impl FnMut(&Visit<'_>) -> Result<T, Refusal>) -> Result<T, Refusal> {
         let (site, catalogue, mut last) = (self.site, self.site.catalogue(), Err(Refusal::NotFound));
         let read = site.source.read(|indexed| {
+            snapshot_id(self.query).inspect(|id| indexed.expect_snapshot(*id));
             let reading = reading(indexed, self.interrupt);
             let visit =
                 Visit { site, catalogue: &catalogue, reading, query: self.query, damage: Default::default() };

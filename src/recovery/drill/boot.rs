@@ -32,14 +32,17 @@ pub fn rehearse(
     newest: &[&Snapshot],
 ) -> Result<Vec<Rehearsal>, Failure> {
     let repository = rehearsing.indexed.repository();
-    let mut snapshot_list = SnapshotList::read(repository.client(), repository.keyring())?;
+    let hosts: Vec<String> =
+        newest.iter().flat_map(|one| [&one.host, one.current_host()]).map(String::from).collect();
+    let mut snapshot_list = SnapshotList::read_hosts(repository.client(), repository.keyring(), &hosts)?;
     let is_chosen =
         |one: &Snapshot| newest.iter().any(|new| series(new) == series(one) && one.time <= new.time);
     snapshot_list.snapshots.retain(is_chosen);
     let limits = Limits { memory_bytes: request.memory, time: request.boot_timeout, before: None };
     let mut by_host: BTreeMap<String, Vec<Job<'_>>> = BTreeMap::new();
     let (mut rehearsals, mut passed) = (Vec::new(), Vec::new());
-    for job in jobs(&snapshot_list, &reading(rehearsing.indexed, rehearsing.interrupt), context.clock.now()) {
+    let reading = reading(rehearsing.indexed, rehearsing.interrupt);
+    for job in jobs(&snapshot_list, &reading, context.clock.now(), |_| true) {
         let (disks, number) = (saved::disks_of(rehearsing, job.newest), rehearsals.len());
         if disks.is_empty() || has_machine(job.newest) {
             by_host.entry(host_of(job.newest)).or_default().push(job);

@@ -9,7 +9,7 @@ use crate::app::choosing::{follow_renames, own_host, read_named};
 use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::app::locks;
-use crate::app::missing_jobs::{Missing, is_named, missing};
+use crate::app::missing_jobs::{Missing, confirmed, is_named, missing};
 use crate::base::error_kind::ErrorKind;
 use crate::base::moment;
 use crate::base::time::Timestamp;
@@ -46,6 +46,13 @@ pub struct Asked {
     /// The disks of `--to-disk`.
     pub disks: Vec<String>,
     pub before: Option<Timestamp>,
+}
+
+impl Asked {
+    /// Whether the job of `snapshot` is to be restored.
+    pub fn wants(&self, snapshot: &Snapshot) -> bool {
+        self.names.is_empty() || self.names.iter().any(|name| is_selected(name, snapshot))
+    }
 }
 
 /// Prompts for anything missing from `request`. A resumed rescue (`begun`) keeps its answers and snapshots.
@@ -255,9 +262,11 @@ fn missing_of(
     repository: &Repository,
     snapshot_list: &SnapshotList,
 ) -> Result<Vec<Missing>, Failure> {
-    let mut missing = missing(context, repository, snapshot_list, None)?;
-    missing.retain(|job| names.is_empty() || names.iter().any(|name| is_named(name, job)));
-    Ok(missing)
+    confirmed(context, repository, snapshot_list, |snapshot_list| {
+        let mut missing = missing(context, repository, snapshot_list, None)?;
+        missing.retain(|job| names.is_empty() || names.iter().any(|name| is_named(name, job)));
+        Ok(missing)
+    })
 }
 
 /// Takes out the compose projects whose jobs were dropped or retired, unless `names` has the job: a rescue would start

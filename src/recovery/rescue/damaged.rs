@@ -11,7 +11,7 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::describe;
 use crate::rescue::host::Host;
 use crate::rescue::record::{FILES, Rehearsal, Verdict};
-use crate::rescue::whole::{is_selected, of_nothing};
+use crate::rescue::whole::of_nothing;
 
 /// A snapshot that cannot be restored, with the reason.
 pub type Damaged = (Snapshot, String);
@@ -23,9 +23,10 @@ pub fn leave(
     indexed: &IndexedRepository,
 ) -> Result<Vec<Damaged>, Failure> {
     let reading = reading(indexed, context.interrupt()?);
-    let mut damaged = leave_unreadable(&reading, &mut asked.snapshot_list, context.clock.now())?;
-    damaged
-        .retain(|(one, _)| asked.names.is_empty() || asked.names.iter().any(|name| is_selected(name, one)));
+    let mut snapshot_list = std::mem::take(&mut asked.snapshot_list);
+    let damaged =
+        leave_unreadable(&reading, &mut snapshot_list, context.clock.now(), |one| asked.wants(one))?;
+    asked.snapshot_list = snapshot_list;
     for (one, why) in &damaged {
         context.read_past(&format!("skipped {}, which cannot be restored: {why}", describe(one)));
     }

@@ -36,7 +36,6 @@ use crate::rescue::host::{self, Host};
 use crate::rescue::jobs::{Job, jobs, keep_apart};
 use crate::rescue::record::Rehearsal;
 use crate::rescue::state::{Loading, Rescue};
-use crate::rescue::whole::is_selected;
 use crate::rescue::{self, used};
 use crate::sys::clock::SystemClock;
 use crate::sys::file::create_private_dir;
@@ -142,10 +141,9 @@ pub fn by_host<'a>(
     indexed: &IndexedRepository,
 ) -> Result<BTreeMap<String, Vec<Job<'a>>>, Failure> {
     let mut by_host: BTreeMap<String, Vec<Job<'_>>> = BTreeMap::new();
-    for job in jobs(&asked.snapshot_list, &reading(indexed, context.interrupt()?), context.clock.now()) {
-        if asked.names.is_empty() || asked.names.iter().any(|name| is_selected(name, job.newest)) {
-            by_host.entry(host_of(job.newest)).or_default().push(job);
-        }
+    let reading = reading(indexed, context.interrupt()?);
+    for job in jobs(&asked.snapshot_list, &reading, context.clock.now(), |newest| asked.wants(newest)) {
+        by_host.entry(host_of(job.newest)).or_default().push(job);
     }
     Ok(by_host)
 }

@@ -222,7 +222,7 @@ impl Scout {
         id: &ChunkId,
         claims: &mut Span,
     ) -> Option<u64> {
-        let place = repository.index().find(ChunkKind::Data, id).ok()??.place;
+        let place = repository.locate_at_hand(ChunkKind::Data, id)?;
         let block = self.blocks.claim(&place, claims);
         let mut marker = lock(&block.marker);
         if std::ptr::eq(marker.stream.as_ptr(), Arc::as_ptr(stream)) {

@@ -25,7 +25,7 @@ use crate::store::error::StoreError;
 use crate::store::kind::ObjectKind;
 use crate::sys::parallel;
 
-const FILE: &str = "snapshot-briefs";
+pub(super) const FILE: &str = "snapshot-briefs";
 const PAGE_OBJECTS: usize = 1000;
 const WHOLE_LISTING_SECONDS: i64 = 86_400;
 

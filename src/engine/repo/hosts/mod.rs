@@ -87,6 +87,11 @@ pub fn overview(repository: &Repository, now: Timestamp) -> Result<Overview, Hos
     Ok(Overview { members: members_of(&roll, &snapshots, &revoked), snapshots, has_loss })
 }
 
+/// Whether this machine has an earlier [`overview`] to build on.
+pub fn is_cached(repository: &Repository) -> bool {
+    repository.cache_dir().join(briefs::FILE).exists()
+}
+
 /// Like [`overview`], from `snapshots` that were read already. It takes no census, and so sees no loss.
 pub fn overview_of(repository: &Repository, snapshots: Vec<Snapshot>) -> Result<Overview, HostsError> {
     let revoked = epoch_store::newest_intact(repository.client(), repository.keyring())?.revoked;

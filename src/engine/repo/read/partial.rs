@@ -211,6 +211,20 @@ impl IndexedRepository {
         lock(&self.partial).iter_mut().for_each(|partial| partial.snapshot = Some(id));
     }
 
+    /// The segments that the store had when the index was opened.
+    pub fn listed_segments(&self) -> HashSet<SegmentName> {
+        let listed = lock(&self.partial).as_ref().map(|partial| partial.listed.keys().copied().collect());
+        listed.unwrap_or_else(|| self.index().segments())
+    }
+
+    /// Where a chunk is, if that is known without a request.
+    pub fn locate_at_hand(&self, kind: ChunkKind, id: &ChunkId) -> Option<Location> {
+        match &*lock(&self.partial) {
+            Some(partial) => partial.at_hand(self, kind, id).ok()?,
+            None => Some(self.index().find(kind, id).ok()??.place),
+        }
+    }
+
     pub(super) fn find_in_part(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<Location>, ReadError> {
         lock(&self.partial).as_mut().map_or(Ok(None), |partial| partial.find(self, kind, id))
     }

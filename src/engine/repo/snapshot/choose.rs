@@ -5,6 +5,7 @@
 
 mod missing;
 pub mod name;
+pub mod outline;
 pub mod partial;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -14,11 +15,13 @@ use crate::base::ids::SnapshotId;
 use crate::base::moment;
 use crate::base::time::Timestamp;
 use crate::repo::keys::keyring::Keyring;
+use crate::repo::layout::host_for_key;
 use crate::repo::snapshot::choose::name::{Base, Filter, SnapshotName};
 use crate::repo::snapshot::made::{Dates, Made};
 use crate::repo::snapshot::{Snapshot, SnapshotError, clock, listing};
 use crate::repo::validity::visible;
 use crate::store::client::Client;
+use crate::store::kind::ObjectKind;
 use crate::text::format;
 
 /// Maximum unreadable snapshots listed by name.
@@ -76,6 +79,10 @@ pub struct SnapshotList {
     pub dates: Dates,
     /// True if records were left unread; see [`partial`].
     pub is_partial: bool,
+    /// The hosts of which only the newest records were read, by their names in keys.
+    pub abridged: BTreeSet<String>,
+    /// True if those may have still newer ones; see [`outline`].
+    pub is_outline: bool,
     /// Snapshots that the ledger has, that nobody has forgotten, and that the store does not list.
     pub missing: Vec<SnapshotId>,
 }
@@ -131,7 +138,14 @@ impl SnapshotList {
 
     /// Reads the evidence for the dates of the snapshots, which choosing by a time needs.
     pub fn read_dates(&mut self, client: &Client, keyring: &Keyring) -> Result<(), SnapshotError> {
-        self.dates = Dates::read(client, keyring, &self.snapshots).map_err(SnapshotError::Store)?;
+        let whole = self.snapshots.iter().filter(|one| !self.is_abridged(one));
+        let folders: BTreeSet<String> = if self.is_outline {
+            whole.map(|one| partial::folder_of(&host_for_key(&one.host))).collect()
+        } else {
+            [ObjectKind::Snapshot.prefix().to_owned()].into()
+        };
+        self.dates =
+            Dates::read_in(client, keyring, &self.snapshots, &folders).map_err(SnapshotError::Store)?;
         Ok(())
     }
 

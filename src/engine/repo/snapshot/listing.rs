@@ -3,12 +3,15 @@
 //! That takes the census's records, which say whether a lone spare counts. They are about snapshots in turn, so this
 //! module stands above both.
 
+use std::collections::BTreeSet;
+
+use crate::base::ids::SnapshotId;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::snapshot::{self, Listed, Snapshot, SnapshotError, read_listed, spares};
 use crate::repo::validity::visible::{Visibility, among};
-use crate::store::ObjectMeta;
 use crate::store::client::Client;
 use crate::store::kind::ObjectKind;
+use crate::store::{ObjectMeta, side};
 
 /// The objects of all records, with those that spares stand in for.
 pub(in crate::repo) fn stored(client: &Client, keyring: &Keyring) -> Result<Vec<ObjectMeta>, SnapshotError> {
@@ -63,7 +66,7 @@ pub fn find_past_damage(
     }
     let wanted = spec.to_ascii_lowercase();
     let (visibility, epoch_damage) = Visibility::read_past_damage(client, keyring)?;
-    if let Some(snapshot) = find_in_ledger(client, keyring, &visibility, &wanted) {
+    if let Some(snapshot) = find_unlisted(client, keyring, &visibility, &wanted) {
         return Ok((snapshot, epoch_damage));
     }
     let objects = snapshot::objects(stored(client, keyring)?);
@@ -91,19 +94,33 @@ pub fn find_past_damage(
     }
 }
 
-/// Finds a snapshot without a listing. With fewer than eight `digits`, a later one might begin with them too.
-fn find_in_ledger(
+/// Finds a snapshot of a long ledger's repository without listing the records: its id shows whose it is.
+fn find_unlisted(
     client: &Client,
     keyring: &Keyring,
     visibility: &Visibility,
     digits: &str,
 ) -> Option<Snapshot> {
+    let id = SnapshotId::parse(digits).or_else(|| complete(visibility, digits))?;
+    let noted = visibility.newest_note(client, keyring)?.host_of(&id).map(str::to_owned);
+    let host =
+        noted.or_else(|| stored_hosts(client)?.into_iter().find(|host| snapshot::belongs(host, &id)))?;
+    let read = snapshot::read_object(client, keyring, &snapshot::object_key(&host, &id).ok()?, &host, &id).1;
+    read.ok().filter(|snapshot| visibility.shows(snapshot))
+}
+
+/// The id in the ledger that begins with `digits`. With fewer than eight, a later one might begin with them too.
+fn complete(visibility: &Visibility, digits: &str) -> Option<SnapshotId> {
     let start = u32::from_str_radix(digits.get(..8)?, 16).ok()?.to_be_bytes();
     let mut ids =
         visibility.ledger.iter().filter(|id| id.0.starts_with(&start) && id.to_string().starts_with(digits));
-    let id = ids.next().filter(|_| ids.next().is_none())?;
-    let note = visibility.newest_note(client, keyring)?;
-    let host = note.host_of(id)?;
-    let read = snapshot::read_object(client, keyring, &snapshot::object_key(host, id).ok()?, host, id).1;
-    read.ok().filter(|snapshot| visibility.shows(snapshot))
+    ids.next().filter(|_| ids.next().is_none()).copied()
+}
+
+/// The hosts that have records or spares, by their names in keys; `None` if only the whole listing tells.
+pub fn stored_hosts(client: &Client) -> Option<BTreeSet<String>> {
+    let records = ObjectKind::Snapshot.prefix();
+    let (spared, hosts) =
+        client.beside(|| client.folders(&format!("{}{records}", side::PREFIX)), || client.folders(records));
+    Some(hosts?.ok()?.into_iter().chain(spared?.unwrap_or_default()).collect())
 }

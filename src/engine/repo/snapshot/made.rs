@@ -93,24 +93,24 @@ pub struct Dates {
 
 impl Dates {
     pub fn read(client: &Client, keyring: &Keyring, snapshots: &[Snapshot]) -> Result<Self, StoreError> {
-        Self::read_in(client, keyring, snapshots, ObjectKind::Snapshot.prefix())
+        Self::read_in(client, keyring, snapshots, &[ObjectKind::Snapshot.prefix().to_owned()].into())
     }
 
-    /// Like [`Self::read`], for `snapshots` whose records all lie in `folder`.
+    /// Like [`Self::read`], for `snapshots` whose records all lie in `folders`.
     pub fn read_in(
         client: &Client,
         keyring: &Keyring,
         snapshots: &[Snapshot],
-        folder: &str,
+        folders: &BTreeSet<String>,
     ) -> Result<Self, StoreError> {
         let finished = snapshots.iter().map(|one| (one.id, one.finished)).collect();
         let mut dates = Self { finished, ..Self::default() };
         match client.store().replicas() {
-            None => dates.add_store(client, folder)?,
+            None => dates.add_store(client, folders)?,
             Some(replicas) => {
                 for store in replicas.set().members().iter().filter_map(|member| member.store()) {
                     // The others have dates too, and a replica that is away is reported elsewhere.
-                    let _ = Client::new(store).and_then(|one| dates.add_store(&one, folder));
+                    let _ = Client::new(store).and_then(|one| dates.add_store(&one, folders));
                 }
             }
         }
@@ -124,12 +124,16 @@ impl Dates {
         Ok(dates)
     }
 
-    fn add_store(&mut self, client: &Client, folder: &str) -> Result<(), StoreError> {
+    fn add_store(&mut self, client: &Client, folders: &BTreeSet<String>) -> Result<(), StoreError> {
         let config = config_key();
         let oldest = first_dates(client, config.as_str())?.into_iter().map(|(_, time)| time).min();
-        // A record that was mended has a new date, and its spare still has the old one.
-        let spares = first_dates(client, &format!("{}{folder}", side::PREFIX));
-        for (key, time) in [first_dates(client, folder)?, spares.unwrap_or_default()].concat() {
+        let mut dates = Vec::new();
+        for folder in folders {
+            // A record that was mended has a new date, and its spare still has the old one.
+            dates.extend(first_dates(client, &format!("{}{folder}", side::PREFIX)).unwrap_or_default());
+            dates.extend(first_dates(client, folder)?);
+        }
+        for (key, time) in dates {
             let Some((_, id)) = parse_key(key.strip_prefix(side::PREFIX).unwrap_or(&key)) else { continue };
             let known = self.stored.entry(id).or_insert((time, oldest));
             *known = (*known).min((time, oldest));

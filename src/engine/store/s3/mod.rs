@@ -21,6 +21,7 @@ pub mod certificates;
 mod client;
 pub mod errors;
 pub mod features;
+mod folders;
 mod lease;
 pub mod maker;
 pub mod options;
@@ -30,7 +31,7 @@ mod vault;
 mod watch;
 mod write;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fmt;
 use std::future::Future;
 use std::ops::Range;
@@ -459,6 +460,10 @@ impl Store for S3Store {
 
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
         Box::pin(self.list_now(prefix))
+    }
+
+    fn folders<'a>(&'a self, prefix: &'a str) -> Option<StoreFuture<'a, BTreeSet<String>>> {
+        Some(Box::pin(self.folders_now(prefix)))
     }
 
     fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {

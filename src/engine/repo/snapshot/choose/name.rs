@@ -138,7 +138,7 @@ pub fn is_machine(wanted: &str, snapshot: &Snapshot) -> bool {
 }
 
 /// Strips the machine suffix: `web[d0a5]` becomes `web`.
-pub(super) fn plain(wanted: &str) -> &str {
+pub fn plain(wanted: &str) -> &str {
     wanted.strip_suffix(']').and_then(|rest| rest.rsplit_once('[')).map_or(wanted, |(host, _)| host)
 }
 

@@ -20,6 +20,7 @@ use crate::repo::validity::visible::Visibility;
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
 use crate::store::kind::ObjectKind;
+use crate::sys::parallel;
 
 /// Those of one host's `snapshots`, which come oldest first, that `latest` means under some [`Filter`].
 pub fn may_be_latest(snapshots: &[&Snapshot]) -> BTreeSet<SnapshotId> {
@@ -55,15 +56,23 @@ impl SnapshotList {
         } else {
             reader.read(|_, _| true)
         }?;
-        let folders: BTreeSet<String> = reader.listed.iter().map(|entry| folder_of(&entry.host)).collect();
-        let only = folders.first().filter(|_| folders.len() == 1 && reader.lacks_hosts);
+        let folders: BTreeSet<String> = match reader.only {
+            Some(_) => reader.listed.iter().map(|entry| folder_of(&entry.host)).collect(),
+            None => [ObjectKind::Snapshot.prefix().to_owned()].into(),
+        };
         let mut list = reader.finish();
         if matches!(name.base, Base::Time(_)) {
-            let folder = only.map_or(ObjectKind::Snapshot.prefix(), String::as_str);
             list.dates =
-                Dates::read_in(client, keyring, &list.snapshots, folder).map_err(SnapshotError::Store)?;
+                Dates::read_in(client, keyring, &list.snapshots, &folders).map_err(SnapshotError::Store)?;
         }
         Ok(list)
+    }
+
+    /// At least all snapshots of `hosts`; without any, all.
+    pub fn read_hosts(client: &Client, keyring: &Keyring, hosts: &[String]) -> Result<Self, SnapshotError> {
+        let mut reader = RecordReader::open(client, keyring, hosts)?;
+        reader.read(|_, _| true)?;
+        Ok(reader.finish())
     }
 
     /// At least the newest snapshots of every host, and all of the hosts that `select` picks by these.
@@ -74,34 +83,43 @@ impl SnapshotList {
         select: impl FnOnce(Vec<Snapshot>) -> Vec<String>,
     ) -> Result<Self, SnapshotError> {
         let mut reader = RecordReader::open(client, keyring, &[])?;
-        reader.read_newest(now)?;
-        if !reader.unread.is_empty() {
-            let hosts = select(reader.listed.iter().flat_map(|entry| &entry.snapshot).cloned().collect());
-            let hosts: HashSet<String> =
-                hosts.iter().map(|host| host_for_key(host).to_ascii_lowercase()).collect();
-            reader.read(|host, _| hosts.contains(&host.to_ascii_lowercase()))?;
-        }
+        reader.read_selected(now, select)?;
         Ok(reader.finish())
     }
 }
 
-struct RecordReader<'a> {
-    client: &'a Client,
-    keyring: &'a Keyring,
-    visibility: Visibility,
+pub(super) struct RecordReader<'a> {
+    pub client: &'a Client,
+    pub keyring: &'a Keyring,
+    pub visibility: Visibility,
     epoch_damage: Option<String>,
     unread: Vec<ObjectMeta>,
-    listed: Vec<Listed>,
-    lacks_hosts: bool,
+    pub listed: Vec<Listed>,
+    /// The hosts that were listed, unless all were.
+    pub only: Option<BTreeSet<String>>,
+    /// Other hosts, of which some records were read all the same.
+    pub outlined: BTreeSet<String>,
 }
 
 impl<'a> RecordReader<'a> {
-    /// Lists at least the records of `hosts`; without any, all.
-    fn open(client: &'a Client, keyring: &'a Keyring, hosts: &[String]) -> Result<Self, SnapshotError> {
+    pub fn begin(client: &'a Client, keyring: &'a Keyring) -> Result<Self, SnapshotError> {
         keyring.meta_identities("listing snapshots")?;
         let (visibility, epoch_damage) = Visibility::read_past_damage(client, keyring)?;
+        let (unread, listed, only, outlined) = Default::default();
+        Ok(Self { client, keyring, visibility, epoch_damage, unread, listed, only, outlined })
+    }
+
+    fn open(client: &'a Client, keyring: &'a Keyring, hosts: &[String]) -> Result<Self, SnapshotError> {
+        let mut reader = Self::begin(client, keyring)?;
+        reader.list(hosts)?;
+        Ok(reader)
+    }
+
+    /// Lists at least the records of `hosts`; without any, all.
+    pub fn list(&mut self, hosts: &[String]) -> Result<(), SnapshotError> {
+        let (client, keyring) = (self.client, self.keyring);
         let hosts: BTreeSet<String> = hosts.iter().map(|host| host_for_key(name::plain(host))).collect();
-        let own = (!hosts.is_empty() && visibility.ledger.len() >= MANY)
+        let own = (!hosts.is_empty() && self.visibility.ledger.len() >= MANY)
             .then(|| list_folders(client, keyring, &hosts));
         let (unread, lacks_hosts) = match own.flatten() {
             Some(own) => (own, true),
@@ -116,7 +134,27 @@ impl<'a> RecordReader<'a> {
                 (all, is_narrowed)
             }
         };
-        Ok(Self { client, keyring, visibility, epoch_damage, unread, listed: Vec::new(), lacks_hosts })
+        (self.unread, self.only) = (unread, lacks_hosts.then_some(hosts));
+        Ok(())
+    }
+
+    /// The intact records that were read so far.
+    pub fn snapshots(&self) -> Vec<Snapshot> {
+        self.listed.iter().flat_map(|entry| &entry.snapshot).cloned().collect()
+    }
+
+    pub fn read_selected(
+        &mut self,
+        now: Timestamp,
+        select: impl FnOnce(Vec<Snapshot>) -> Vec<String>,
+    ) -> Result<(), SnapshotError> {
+        self.read_newest(now)?;
+        if self.unread.is_empty() {
+            return Ok(());
+        }
+        let hosts: HashSet<String> =
+            select(self.snapshots()).iter().map(|host| host_for_key(host).to_ascii_lowercase()).collect();
+        self.read(|host, _| hosts.contains(&host.to_ascii_lowercase()))
     }
 
     fn read(&mut self, is_wanted: impl Fn(&str, &SnapshotId) -> bool) -> Result<(), SnapshotError> {
@@ -162,17 +200,26 @@ impl<'a> RecordReader<'a> {
         })
     }
 
-    fn finish(mut self) -> SnapshotList {
+    pub fn finish(mut self) -> SnapshotList {
         snapshot::sort(&mut self.listed);
-        let is_partial = self.lacks_hosts || !self.unread.is_empty();
-        let unread: HashSet<SnapshotId> =
-            self.unread.iter().filter_map(|meta| Some(parse_key(meta.key.as_str())?.1)).collect();
+        let named = || self.unread.iter().filter_map(|meta| parse_key(meta.key.as_str()));
+        let unread: HashSet<SnapshotId> = named().map(|(_, id)| id).collect();
+        let unread_hosts: BTreeSet<&str> = named().map(|(host, _)| host).collect();
         // The ids of a host all end alike.
-        let hosts: HashSet<_> = self.listed.iter().map(|entry| entry.id.0[12..].to_vec()).collect();
+        let listed =
+            self.listed.iter().filter(|entry| !self.outlined.contains(&entry.host)).map(|entry| entry.id);
+        let hosts = self.only.iter().flatten().map(|host| snapshot::id_of(host, [0; 12]));
+        let endings: HashSet<_> = listed.chain(hosts).map(|id| id.0[12..].to_vec()).collect();
         let is_sought =
-            |id: &SnapshotId| (!self.lacks_hosts || hosts.contains(&id.0[12..])) && !unread.contains(id);
+            |id: &SnapshotId| (self.only.is_none() || endings.contains(&id.0[12..])) && !unread.contains(id);
         SnapshotList {
-            is_partial,
+            is_partial: self.only.is_some() || !unread.is_empty(),
+            is_outline: !self.outlined.is_empty(),
+            abridged: unread_hosts
+                .into_iter()
+                .map(str::to_owned)
+                .chain(self.outlined.iter().cloned())
+                .collect(),
             ..SnapshotList::of(&self.visibility, self.epoch_damage, self.listed, is_sought)
                 .confirm_missing(self.client, self.keyring)
         }
@@ -180,17 +227,20 @@ impl<'a> RecordReader<'a> {
 }
 
 /// The records of `hosts`. `None` if an id is not its host's own: only the whole listing shows whose it is.
-fn list_folders(client: &Client, keyring: &Keyring, hosts: &BTreeSet<String>) -> Option<Vec<ObjectMeta>> {
-    let mut all = Vec::new();
-    for host in hosts {
-        all.extend(spares::list(client, keyring, &folder_of(host)).ok()?);
-    }
+pub(super) fn list_folders(
+    client: &Client,
+    keyring: &Keyring,
+    hosts: &BTreeSet<String>,
+) -> Option<Vec<ObjectMeta>> {
+    let folders: Vec<String> = hosts.iter().map(|host| folder_of(host)).collect();
+    let list = |folder: &String| spares::list(client, keyring, folder);
+    let all = parallel::try_map(client.at_once(folders.len()), &folders, list).ok()?.concat();
     all.iter()
         .filter_map(|meta| parse_key(meta.key.as_str()))
         .all(|(host, id)| belongs(host, &id))
         .then_some(all)
 }
 
-fn folder_of(host: &str) -> String {
+pub(in crate::repo) fn folder_of(host: &str) -> String {
     format!("{}{host}/", ObjectKind::Snapshot.prefix())
 }

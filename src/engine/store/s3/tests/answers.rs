@@ -196,8 +196,15 @@ fn list(state: &mut State, request: &Request) -> Response {
     let after = request.query.get("continuation-token").cloned().unwrap_or_default();
     let after = if state.circle.is_some() { String::new() } else { after };
     state.turns += 1;
-    let matching: Vec<_> =
-        state.bucket.listed().filter(|(key, _)| key.starts_with(&prefix) && **key > after).collect();
+    state.pages.push(prefix.clone());
+    let folder_of = |key: &str| {
+        let end = key[prefix.len()..].find(request.query.get("delimiter")?.as_str())?;
+        Some(key[..=prefix.len() + end].to_owned())
+    };
+    let name_of = |key: &str| folder_of(key).unwrap_or_else(|| key.to_owned());
+    let mut matching: Vec<_> =
+        state.bucket.listed().filter(|(key, _)| key.starts_with(&prefix) && name_of(key) > after).collect();
+    matching.dedup_by_key(|(key, _)| name_of(key));
     let shown = if state.circle == Some(Circle::Nothing) { 0 } else { state.page_size };
     let page = &matching[..matching.len().min(shown)];
     let mut text = String::from("<ListBucketResult><EncodingType>url</EncodingType>");
@@ -206,9 +213,13 @@ fn list(state: &mut State, request: &Request) -> Response {
     if let Some(circle) = state.circle {
         text += &format!("<NextContinuationToken>{}</NextContinuationToken>", next_in(circle, state.turns));
     } else if let Some((key, _)) = page.last().filter(|_| !is_last) {
-        text += &format!("<NextContinuationToken>{key}</NextContinuationToken>");
+        text += &format!("<NextContinuationToken>{}</NextContinuationToken>", name_of(key));
     }
     for (key, stored) in page {
+        if let Some(folder) = folder_of(key) {
+            text += &format!("<CommonPrefixes><Prefix>{folder}</Prefix></CommonPrefixes>");
+            continue;
+        }
         let class = match state.classes.get(key.as_str()) {
             None => "STANDARD",
             Some((class, _)) if class.ends_with("_ACCESS") => "INTELLIGENT_TIERING",

@@ -98,6 +98,8 @@ struct State {
     has_bucket: bool,
     conditions: Conditions,
     page_size: usize,
+    /// The prefix of each page that was listed.
+    pages: Vec<String>,
     endless_listing: bool,
     circle: Option<Circle>,
     /// Sizes that are told in place of the true ones.
@@ -295,6 +297,11 @@ impl Fake {
     /// The header `name` of each request in the log; `?` is its query.
     pub fn said(&self, name: &str) -> Vec<Option<String>> {
         self.state.lock().unwrap().headers.iter().map(|headers| headers.get(name).cloned()).collect()
+    }
+
+    /// The prefixes of the pages that were listed since this was last asked.
+    pub fn listed_pages(&self) -> Vec<String> {
+        std::mem::take(&mut self.state.lock().unwrap().pages)
     }
 
     /// Method, key and what else was asked for, of all requests so far.

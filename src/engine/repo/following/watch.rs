@@ -1,0 +1,116 @@
+//! Looks for new and forgotten snapshots, for a reader that runs for long.
+//!
+//! Of a long history, only the hosts that somebody has *opened* are read whole. The list abridges the others.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+
+use crate::base::error_kind::chain;
+use crate::base::time::Clock as _;
+use crate::repo::following::{Source, Unread};
+use crate::repo::layout::host_for_key;
+use crate::repo::open::Repository;
+use crate::repo::snapshot::SnapshotError;
+use crate::repo::snapshot::choose::SnapshotList;
+use crate::repo::snapshot::choose::outline::{LONG, Wanted};
+use crate::repo::snapshot::choose::partial::folder_of;
+use crate::repo::snapshot::listing::stored_hosts;
+use crate::repo::validity::visible::Visibility;
+use crate::store::kind::ObjectKind;
+use crate::sys::clock::SystemClock;
+use crate::sys::parallel::{self, lock};
+
+/// Each further host has the earlier ones read again, so whoever opens more than these gets all.
+const OPENED_MAX: usize = 8;
+
+pub struct SnapshotWatch {
+    source: Arc<Source>,
+    /// The repository, with a cache of the snapshots' records.
+    repository: Repository,
+    /// `None` if all is read.
+    wanted: Mutex<Option<Wanted>>,
+    /// Locked for a whole look, so that an older list never replaces a newer one.
+    last: Mutex<Last>,
+}
+
+/// What the last list was made from.
+#[derive(Default)]
+struct Last {
+    wanted: Option<Wanted>,
+    names: Option<BTreeSet<String>>,
+    /// The hosts that it has whole.
+    whole: BTreeSet<String>,
+    /// False if it only outlines the others.
+    has_newest: bool,
+}
+
+impl SnapshotWatch {
+    pub fn new(source: Arc<Source>, wanted: Wanted) -> Self {
+        let repository = source.repository().remembering();
+        // The first look reports a failure.
+        let collected = Visibility::read_collected(repository.client(), repository.keyring());
+        let is_long = collected.is_ok_and(|visibility| visibility.ledger.len() >= LONG);
+        Self { repository, source, wanted: Mutex::new(is_long.then_some(wanted)), last: Mutex::default() }
+    }
+
+    /// Makes later looks give `more` too.
+    pub fn open(&self, more: Wanted) {
+        let mut all = lock(&self.wanted);
+        if let Some(wanted) = &mut *all {
+            wanted.hosts.extend(more.hosts);
+            wanted.needs_newest |= more.needs_newest;
+        }
+        all.take_if(|wanted| wanted.hosts.len() > OPENED_MAX);
+    }
+
+    /// Gives the snapshots to `take`, unless they are those that it has last accepted.
+    pub fn look(&self, take: impl FnOnce(SnapshotList) -> Result<(), Unread>) -> Result<(), Unread> {
+        let (client, mut last) = (self.repository.client(), lock(&self.last));
+        let unread = |error: SnapshotError| Unread::new(error.kind(), chain(&error));
+        let wanted = lock(&self.wanted).clone();
+        let names = self.names(wanted.as_ref().filter(|_| !last.has_newest), &last.whole).map_err(unread)?;
+        if last.names.as_ref() == Some(&names) && last.wanted == wanted {
+            return Ok(());
+        }
+        let newest = self.source.current().repository().with_newest_keys();
+        let newest = newest.map_err(|error| Unread::new(error.kind(), chain(&error)))?;
+        let (keyring, now) = (newest.keyring(), SystemClock.now());
+        let read = || match &wanted {
+            None => SnapshotList::read(client, keyring),
+            Some(wanted) => SnapshotList::read_wanted(client, keyring, now, |_| wanted.clone()),
+        };
+        // A snapshot's segments are stored before it, so the index has those of all that are listed here.
+        let (list, renewed) = client.beside(read, || self.source.renew());
+        let list = list.map_err(unread)?;
+        renewed?;
+        let whole = list.snapshots.iter().filter(|one| !list.is_abridged(one));
+        let (whole, has_newest) = (whole.map(|one| host_for_key(&one.host)).collect(), !list.is_outline);
+        take(list)?;
+        *last = Last { wanted, names: Some(names), whole, has_newest };
+        Ok(())
+    }
+
+    /// The objects and hosts whose coming or going changes the list.
+    fn names(
+        &self,
+        wanted: Option<&Wanted>,
+        whole: &BTreeSet<String>,
+    ) -> Result<BTreeSet<String>, SnapshotError> {
+        let client = self.repository.client();
+        let outlined = wanted.filter(|wanted| !wanted.needs_newest);
+        let (mut names, mut folders) = match outlined.and_then(|wanted| Some((wanted, stored_hosts(client)?)))
+        {
+            Some((wanted, hosts)) => {
+                let opened = wanted.hosts.iter().chain(whole).map(|host| folder_of(&host_for_key(host)));
+                (hosts, Vec::from_iter(opened.collect::<BTreeSet<_>>()))
+            }
+            None => (BTreeSet::new(), vec![ObjectKind::Snapshot.prefix().to_owned()]),
+        };
+        folders.push(ObjectKind::Decision.prefix().to_owned());
+        let listed = parallel::try_map(client.at_once(folders.len()), &folders, |folder| client.list(folder));
+        names.extend(
+            listed.map_err(SnapshotError::Store)?.into_iter().flatten().map(|meta| meta.key.to_string()),
+        );
+        Ok(names)
+    }
+}

@@ -1,0 +1,122 @@
+//! Reads the snapshots of a few hosts without listing those of all the others.
+//!
+//! A bucket lists a thousand records a request. Of a long history, the other hosts are therefore only *outlined*: the
+//! note of `prune` names their newest records, and what they have stored since stays unknown.
+
+use std::collections::{BTreeSet, HashSet};
+
+use super::SnapshotList;
+use super::partial::{RecordReader, list_folders};
+use crate::base::time::Timestamp;
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::layout::host_for_key;
+use crate::repo::snapshot::listing::stored_hosts;
+use crate::repo::snapshot::newest::NewestNote;
+use crate::repo::snapshot::{self, Listed, Machine, Snapshot, SnapshotError};
+use crate::store::ObjectMeta;
+use crate::store::client::Client;
+
+/// From this many snapshots on, a history is long: its listing takes more than one request.
+pub const LONG: usize = 1000;
+
+/// What a reader needs of the hosts.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Wanted {
+    /// All records of these.
+    pub hosts: BTreeSet<String>,
+    /// True if an outline of the others will not do.
+    pub needs_newest: bool,
+}
+
+impl SnapshotList {
+    /// Like [`Self::read_selected`], but may give only an outline of the other hosts.
+    pub fn read_wanted(
+        client: &Client,
+        keyring: &Keyring,
+        now: Timestamp,
+        select: impl Fn(Vec<Snapshot>) -> Wanted,
+    ) -> Result<Self, SnapshotError> {
+        let mut reader = RecordReader::begin(client, keyring)?;
+        if !reader.outline(now, &select)? {
+            reader.listed.clear();
+            reader.list(&[])?;
+            reader.read_selected(now, |newest| Vec::from_iter(select(newest).hosts))?;
+        }
+        Ok(reader.finish())
+    }
+
+    /// This list with the newest snapshots of the hosts that it only outlines.
+    pub fn with_newest(
+        &self,
+        client: &Client,
+        keyring: &Keyring,
+        now: Timestamp,
+    ) -> Result<Self, SnapshotError> {
+        let (mut list, newest) = (self.clone(), Self::read_selected(client, keyring, now, |_| Vec::new())?);
+        list.snapshots.retain(|one| !self.is_abridged(one));
+        list.snapshots.extend(newest.snapshots.into_iter().filter(|one| self.is_abridged(one)));
+        list.snapshots.sort_by_key(|one| (one.time, one.sequence, one.id));
+        Ok(Self { is_outline: false, ..list })
+    }
+
+    /// True if the list may lack other snapshots of the same host.
+    pub fn is_abridged(&self, snapshot: &Snapshot) -> bool {
+        !self.abridged.is_empty() && self.abridged.contains(&host_for_key(&snapshot.host))
+    }
+}
+
+impl RecordReader<'_> {
+    /// Returns false if an outline is not possible, or will not do.
+    fn outline(
+        &mut self,
+        now: Timestamp,
+        select: impl Fn(Vec<Snapshot>) -> Wanted,
+    ) -> Result<bool, SnapshotError> {
+        let (client, keyring, visibility) = (self.client, self.keyring, &self.visibility);
+        let Some(stored) = (visibility.ledger.len() >= LONG).then(|| stored_hosts(client)).flatten() else {
+            return Ok(false);
+        };
+        let Some(NewestNote { hosts: noted, .. }) = visibility.newest_note(client, keyring) else {
+            return Ok(false);
+        };
+        let keys =
+            noted.iter().flat_map(|(host, ids)| ids.iter().flat_map(|id| snapshot::object_key(host, id)));
+        let metas = keys.map(|key| ObjectMeta { key, size: 0, modified: None }).collect();
+        self.listed = snapshot::read_listed(client, keyring, metas, Vec::new())?;
+
+        let is_usual = |host: &&String| {
+            let own: Vec<&Listed> = self.listed.iter().filter(|entry| entry.host == **host).collect();
+            let intact: Vec<&Snapshot> = own.iter().flat_map(|entry| &entry.snapshot).collect();
+            let machines: HashSet<String> =
+                intact.iter().flat_map(|one| &one.machine).map(Machine::identity).collect();
+            intact.len() == noted[*host].len()
+                && machines.len() <= 1
+                && intact.iter().any(|one| visibility.shows(one) && one.time <= now)
+        };
+        let outlined: BTreeSet<String> = noted.keys().filter(is_usual).cloned().collect();
+        let mut whole: BTreeSet<String> = stored.into_iter().chain(noted.into_keys()).collect();
+        whole.retain(|host| !outlined.contains(host));
+        if !self.read_hosts(&whole)? {
+            return Ok(false);
+        }
+        let Wanted { hosts, needs_newest } = select(self.snapshots());
+        let hosts: HashSet<String> =
+            hosts.iter().map(|host| host_for_key(host).to_ascii_lowercase()).collect();
+        let (selected, outlined) =
+            outlined.into_iter().partition(|host| hosts.contains(&host.to_ascii_lowercase()));
+        if needs_newest || !self.read_hosts(&selected)? {
+            return Ok(false);
+        }
+        whole.extend(selected);
+        (self.outlined, self.only) = (outlined, Some(whole));
+        Ok(true)
+    }
+
+    /// Lists and reads all records of `hosts`. Returns false if that takes the whole listing.
+    fn read_hosts(&mut self, hosts: &BTreeSet<String>) -> Result<bool, SnapshotError> {
+        let Some(metas) = list_folders(self.client, self.keyring, hosts) else { return Ok(false) };
+        let known = self.listed.extract_if(.., |entry| hosts.contains(&entry.host)).collect();
+        self.listed.extend(snapshot::read_listed(self.client, self.keyring, metas, known)?);
+        Ok(true)
+    }
+}

@@ -1,0 +1,40 @@
+//! Lists the folders below a prefix, without the objects in them.
+
+use std::collections::BTreeSet;
+
+use aws_sdk_s3::types::EncodingType;
+
+use crate::store::error::StoreError;
+use crate::store::key::check_prefix;
+use crate::store::s3::options::decode;
+use crate::store::s3::pages::Pages;
+use crate::store::s3::{S3Store, errors};
+
+impl S3Store {
+    pub(super) async fn folders_now(&self, prefix: &str) -> Result<BTreeSet<String>, StoreError> {
+        check_prefix(prefix)?;
+        let (below, asked) = (format!("{}{prefix}", self.options.prefix), self.asked(prefix, "list"));
+        let (mut found, mut pages, mut token) = (BTreeSet::new(), Pages::default(), None);
+        loop {
+            let request = self.client().await?.list_objects_v2().bucket(&self.options.bucket).prefix(&below);
+            let request =
+                request.delimiter("/").encoding_type(EncodingType::Url).set_continuation_token(token);
+            let page = self.answer(asked, request.send()).await?;
+            let is_encoded = page.encoding_type() == Some(&EncodingType::Url);
+            let folder_of = |text: &str| {
+                let path = if is_encoded { decode(text)? } else { text.to_owned() };
+                let (name, _) = path.strip_prefix(&below)?.split_once('/')?;
+                check_prefix(&format!("{prefix}{name}/")).ok().map(|()| name.to_owned())
+            };
+            // A server that ignores the delimiter lists the objects instead.
+            let objects = page.contents().iter().filter_map(|object| object.key());
+            let folders = page.common_prefixes().iter().filter_map(|folder| folder.prefix());
+            found.extend(folders.chain(objects).filter_map(folder_of));
+            if !page.is_truncated().unwrap_or(false) {
+                return Ok(found);
+            }
+            token = page.next_continuation_token().map(str::to_owned);
+            pages.turn(token.as_deref(), found.len()).map_err(|why| errors::unsound(asked, why))?;
+        }
+    }
+}
