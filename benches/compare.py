@@ -14,9 +14,11 @@ local disk and does a
 All use their defaults, except that borg and kopia are told to compress with zstd, as the others do by
 themselves. Every command opens the repository with a passphrase, whose deliberately slow derivation is part of
 the time and of the memory. Only bupstash has a key file instead; with `--identity` so has lifeboat, and the tool
-`passphrase` is lifeboat without it. The tool `before` is another build of lifeboat. The page cache is warm for everyone, and `sync` runs before every clock. A result
-counts only if it is right: the first restore of every tool is compared with the source, entry by entry and
-byte by byte, and a difference ends the run.
+`passphrase` is lifeboat without it. The tool `before` is another build of lifeboat. The tool `xattrs` is bupstash
+with `--xattrs`, so that it saves what lifeboat saves. The page cache is warm for everyone, and `sync` runs before every clock.
+
+Each tool first has one turn that is not timed. Its restore is compared with the source, entry by entry and byte by byte, and a
+difference ends the run. That turn also gives the private memory, and the share of the processor time that falls to one thread.
 
 Beside the tools stand limits, which do less than a backup must: reading all, copying, walking, and an archive
 without deduplication or encryption. The table shows medians, and the median over the rounds of peer ÷
@@ -46,6 +48,7 @@ import time
 from pathlib import Path
 
 import corpora
+from threads import Watcher
 
 PASSPHRASE = "correct horse battery staple"
 UNITS = {"seconds": "s", "cpu_seconds": "s", "peak_bytes": "MB", "repository_bytes": "MB"}
@@ -155,17 +158,22 @@ class Rustic(Tool):
 
 class Bupstash(Tool):
     is_exact = False
+    options: tuple[str, ...] = ()
 
     def commands(self, source: Path, name: str, target: Path) -> dict[str, list[object]]:
         self.environment |= {"BUPSTASH_REPOSITORY": str(self.repository), "BUPSTASH_KEY": str(self.area / "key")}
         return {
             "init": ["init"],
-            "backup": ["put", f"step={name}", source],
-            "restore": ["restore", "--into", target, f"step={name}"],
+            "backup": ["put", *self.options, f"step={name}", source],
+            "restore": ["restore", *self.options, "--into", target, f"step={name}"],
         }
 
     def prepare(self) -> None:
         corpora.run(self.program, "new-key", "-o", self.area / "key")
+
+
+class BupstashWithAttributes(Bupstash):
+    options = ("--xattrs",)
 
 
 class Kopia(Tool):
@@ -189,7 +197,9 @@ class WithPassphrase(Lifeboat):
 
 
 OWN = {"lifeboat": Lifeboat, "before": Lifeboat, "passphrase": WithPassphrase}
-TOOLS = OWN | {"restic": Restic, "bupstash": Bupstash, "kopia": Kopia, "borg": Borg, "rustic": Rustic}
+TOOLS = OWN | {
+    "restic": Restic, "bupstash": Bupstash, "xattrs": BupstashWithAttributes, "kopia": Kopia, "borg": Borg, "rustic": Rustic,
+}  # fmt: skip
 LIMITS = {
     "cat": 'find "$1" -type f -print0 | xargs -0 cat > /dev/null',
     "tar|zstd": 'tar -cf - -C "$1" . | zstd -q -3 -T0 > "$2"',
@@ -222,7 +232,7 @@ def install(name, work):
     return own
 
 
-def measure(command, log, environment=None, directory=None):
+def measure(command, log, environment=None, directory=None, is_watched=False):
     """Runs a command on a quiet disk; ends the program if it fails."""
     os.sync()
     # A child of this script would report at least this script's peak memory, so GNU time starts the command.
@@ -235,8 +245,10 @@ def measure(command, log, environment=None, directory=None):
             ["/usr/bin/time", "-f", "%M", "-o", peak, *map(str, command)], env=environment, cwd=directory,
             stdin=subprocess.DEVNULL, stdout=output, stderr=output,
         )  # fmt: skip
+        watcher = Watcher(child.pid) if is_watched else None
         _, status, usage = os.wait4(child.pid, 0)
         seconds = time.monotonic() - start
+        watched = watcher.finish() if watcher else {}
         child.returncode = os.waitstatus_to_exitcode(status)
     if child.returncode:
         sys.exit(f"exit status {child.returncode} from {' '.join(map(str, command))}; see {log}")
@@ -244,6 +256,7 @@ def measure(command, log, environment=None, directory=None):
         "seconds": seconds,
         "cpu_seconds": usage.ru_utime + usage.ru_stime,
         "peak_bytes": int(peak.read_text()) * 1024,
+        **watched,
     }
 
 
@@ -292,7 +305,7 @@ def difference(source, restored, with_times=True):
 
 
 def one_turn(tool, corpus, log, verify):
-    """One tool through all steps, in an area of its own that is removed afterwards."""
+    """One tool through all steps, in an area of its own that is removed afterwards. A turn to `verify` is also watched."""
     shutil.rmtree(tool.area, ignore_errors=True)
     for directory in ("home", "cache", "config", "state", "out"):
         (tool.area / directory).mkdir(parents=True)
@@ -303,7 +316,7 @@ def one_turn(tool, corpus, log, verify):
         command = [tool.program, *tool.commands(corpus.path, name, out)[kind]]
         if kind == "restore" or name in ("first", "second"):
             touch_memory(corpus.size() + (300 << 20))
-        return measure(command, log, tool.environment, directory)
+        return measure(command, log, tool.environment, directory, verify)
 
     corpus.switch(1)
     result["init"] = step("init", "init")
@@ -426,6 +439,19 @@ def table(name, rounds, tools):
     return "\n".join(lines)
 
 
+def watched_table(turn: dict[str, dict[str, dict[str, float]]]) -> str:
+    """Private memory, and for lifeboat the share of the processor time that its busiest single thread has."""
+    lines = [f"\n| | {' | '.join(turn)} |", "|---|" + "--:|" * len(turn)]
+    for step in ("first", "nochange", "restore"):
+        sizes = [shown(tool[step]["private_bytes"], "peak_bytes") for tool in turn.values()]
+        shares = [
+            f"{tool[step]['single_seconds'] / max(tool[step]['cpu_seconds'], 1e-3):.0%}" if name in OWN else ""
+            for name, tool in turn.items()
+        ]
+        lines += [f"| {step} private | {' | '.join(sizes)} |", f"| {step} on one thread | {' | '.join(shares)} |"]
+    return "\n".join(lines)
+
+
 def arguments():
     raw = argparse.RawDescriptionHelpFormatter
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=raw)
@@ -443,7 +469,7 @@ def arguments():
     options.program = dict(word.split("=", 1) for word in options.program)
     usual = ["lifeboat", "restic", "borg", "rustic", *([] if options.history else ["bupstash"]), *options.program]
     options.tool = options.tool or ",".join(dict.fromkeys(usual))
-    if options.history and {"bupstash", "kopia"} & set(options.tool.split(",")):
+    if options.history and {"bupstash", "xattrs", "kopia"} & set(options.tool.split(",")):
         parser.error("--history does not know bupstash and kopia")
     for chosen, known in ((options.corpus, corpora.ALL), (options.tool, TOOLS)):
         unknown = set(chosen.split(",")) - set(known)
@@ -461,7 +487,8 @@ def main():
     names = sorted(options.tool.split(","), key=list(TOOLS).index)
     tools = []
     for name in names:
-        program = options.program.get(name) or install(name, options.work)
+        own = "bupstash" if name == "xattrs" else name
+        program = options.program.get(own) or install(own, options.work)
         tools.append(TOOLS[name](Path(program).resolve(), options.work / "run" / name))
     log = options.work / "compare.log"
     log.unlink(missing_ok=True)
@@ -474,16 +501,17 @@ def main():
         corpus = corpora.ALL[name](options.work / "corpora" / name)
         corpus.ensure()
         rounds = report["corpora"][name] = []
+        watched = {tool_name: one_turn(tool, corpus, log, verify=True) for tool_name, tool in zip(names, tools)}
         for number in range(options.rounds):
             turn = {}
             for tool_name, tool in zip(names, tools):
-                turn[tool_name] = one_turn(tool, corpus, log, verify=number == 0)
+                turn[tool_name] = one_turn(tool, corpus, log, verify=False)
                 print(f"{name} {number + 1}/{options.rounds} {tool_name}", file=sys.stderr, flush=True)
             turn["limits"] = limits(corpus, options.work / "run" / "limits", log)
             rounds.append(turn)
             if options.json:  # After every round, so that an interrupted run is not lost.
                 options.json.write_text(json.dumps(report, indent=1))
-        print(table(name, rounds, names), flush=True)
+        print(table(name, rounds, names), watched_table(watched), sep="\n", flush=True)
 
 
 if __name__ == "__main__":
