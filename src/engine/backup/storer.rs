@@ -209,7 +209,7 @@ impl<'a> Storer<'a> {
         let rows = {
             let mut durable = self.durable();
             let late = self.clock.elapsed().saturating_sub(durable.published) >= PUBLISH_INTERVAL;
-            let many = durable.rows.chunks.len() >= Budget::of_process().segment_chunks();
+            let many = durable.rows.chunks.len() >= Budget::of_process().backup_segment_chunks();
             if durable.rows.packs.is_empty() || !(late || many) {
                 return Ok(());
             }

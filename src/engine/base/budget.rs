@@ -18,8 +18,6 @@ const WORKER_BYTES: u64 = 12 << 20;
 const LARGE_WORKER_BYTES: u64 = 96 << 20;
 /// What a chunk costs from its claim until its segment is stored.
 const UNPUBLISHED_CHUNK_BYTES: u64 = 256;
-/// A backup's segments are smaller than those that `prune` merges them into: it holds their rows several times.
-const SESSION_SEGMENT_CHUNKS: usize = limits::SEGMENT_TARGET_CHUNKS / 8;
 
 static LIMIT_BYTES: AtomicU64 = AtomicU64::new(u64::MAX);
 
@@ -78,7 +76,12 @@ impl Budget {
 
     /// Chunks after which a writer publishes a segment, and can forget them.
     pub fn segment_chunks(self) -> usize {
-        self.share(5 * UNPUBLISHED_CHUNK_BYTES, SESSION_SEGMENT_CHUNKS)
+        self.share(5 * UNPUBLISHED_CHUNK_BYTES, limits::SEGMENT_TARGET_CHUNKS)
+    }
+
+    /// The same for a backup, which holds the rows several times. `prune` merges its segments later.
+    pub fn backup_segment_chunks(self) -> usize {
+        self.segment_chunks().min(limits::SEGMENT_TARGET_CHUNKS / 8)
     }
 
     /// Rows of the index that are sorted in memory, while it is read from the repository.

@@ -46,7 +46,7 @@ impl Contents {
         let directory_bytes = Directory::encoded_len(self.directory.blocks.len(), self.chunk_count);
         let bytes = self.frame_bytes + directory_bytes;
         let is_snug = || padding_bytes(bytes as u64, TRAILER_BYTES) <= bytes as u64 / PADDING_PARTS;
-        let chunks_max = Budget::of_process().segment_chunks();
+        let chunks_max = Budget::of_process().backup_segment_chunks();
         bytes >= target_bytes
             || self.chunk_count >= chunks_max
             || (bytes >= target_bytes / 4 * 3 || self.chunk_count >= chunks_max / 2) && is_snug()
