@@ -4,7 +4,7 @@
 //! INTELLIGENT_TIERING. Classes are remembered, so that only objects that may be cold are ever checked one by
 //! one. A store whose objects are all warm costs no request.
 
-use std::collections::HashSet;
+use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use aws_sdk_s3::operation::head_object::HeadObjectOutput;
@@ -18,30 +18,42 @@ use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 use crate::store::s3::S3Store;
 
-/// Objects listed in an immediately readable class. Any other object may be cold or missing.
+/// The keys of objects that were seen in an immediately readable class. Any other object may be cold or missing.
 #[derive(Debug, Default)]
-pub(super) struct Classes(Mutex<HashSet<Key>>);
+pub(super) struct Classes(Mutex<BTreeSet<String>>);
 
 impl Classes {
-    fn warm(&self) -> MutexGuard<'_, HashSet<Key>> {
+    fn warm(&self) -> MutexGuard<'_, BTreeSet<String>> {
         // The set stays valid even if a thread panicked while holding the lock.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records which objects a listing of `prefix` showed to be warm.
-    pub(super) fn listed(&self, prefix: &str, warm: HashSet<Key>) {
+    pub(super) fn listed(&self, prefix: &str, warm: Vec<String>) {
         let mut known = self.warm();
-        known.retain(|key| !key.as_str().starts_with(prefix));
+        let earlier = known.range(prefix.to_owned()..).take_while(|key| key.starts_with(prefix));
+        for key in Vec::from_iter(earlier.cloned()) {
+            known.remove(&key);
+        }
         known.extend(warm);
+    }
+
+    /// Records the class of a single object.
+    pub(super) fn saw(&self, key: &Key, head: &HeadObjectOutput) {
+        if head.storage_class().is_some_and(|class| is_doubtful(class.as_str())) {
+            self.warm().remove(key.as_str());
+        } else {
+            self.warm().insert(key.as_str().to_owned());
+        }
     }
 
     /// Records that an object was written in a class that may be cold.
     pub(super) fn wrote(&self, key: &Key) {
-        self.warm().remove(key);
+        self.warm().remove(key.as_str());
     }
 
     fn may_be_cold(&self, key: &Key) -> bool {
-        !self.warm().contains(key)
+        !self.warm().contains(key.as_str())
     }
 }
 

@@ -31,7 +31,7 @@ mod vault;
 mod watch;
 mod write;
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 use std::future::Future;
 use std::ops::Range;
@@ -309,6 +309,7 @@ impl S3Store {
         let Some(size) = head.content_length().and_then(|bytes| u64::try_from(bytes).ok()) else {
             return Err(errors::unsound(self.asked(key.as_str(), "look at"), "an object without a length"));
         };
+        self.classes.saw(key, &head);
         Ok(ObjectMeta { key: key.clone(), size, modified: head.last_modified().map(timestamp) })
     }
 
@@ -317,7 +318,7 @@ impl S3Store {
         let below = format!("{}{prefix}", self.options.prefix);
         let asked = self.asked(if prefix.is_empty() { "objects" } else { prefix }, "list");
         let mut found: Vec<ObjectMeta> = Vec::new();
-        let mut warm: HashSet<Key> = HashSet::new();
+        let mut warm = Vec::new();
         let mut pages = Pages::default();
         let mut token = None;
         loop {
@@ -334,7 +335,7 @@ impl S3Store {
             for object in page.contents() {
                 let Some(meta) = self.meta(object, prefix, is_encoded) else { continue };
                 if !object.storage_class().is_some_and(|class| is_doubtful(class.as_str())) {
-                    warm.insert(meta.key.clone());
+                    warm.push(meta.key.as_str().to_owned());
                 }
                 self.note_bill(&meta, object.storage_class().map(|class| class.as_str()));
                 found.push(meta);

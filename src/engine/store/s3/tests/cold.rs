@@ -77,6 +77,23 @@ fn where_a_listing_showed_nothing_cold_nothing_is_asked() {
 }
 
 #[test]
+fn a_look_at_an_object_tells_its_class_and_outlasts_the_listings_of_other_folders() {
+    let fake = Fake::new();
+    let client = client(fake.store(""));
+    let keys = ["packs/a0/1", "packs/a2/1"].map(key);
+    for key in &keys {
+        client.create(key, Bytes::from_static(b"body")).unwrap();
+        client.stat(key).unwrap();
+    }
+    client.list("packs/a1/").unwrap();
+    let before = fake.log().len();
+    assert_eq!((warmth(&client, &keys), fake.log().len()), (vec![Warmth::Warm; 2], before));
+    fake.move_to("packs/a2/1", "GLACIER");
+    client.stat(&keys[1]).unwrap();
+    assert_eq!(warmth(&client, &keys), [Warmth::Warm, Warmth::Cold(ArchiveClass::Glacier)]);
+}
+
+#[test]
 fn the_archive_tiers_of_intelligent_tiering_are_found_and_warmed_up() {
     let fake = Fake::new();
     let client = client(fake.store("&storage-class=INTELLIGENT_TIERING"));
