@@ -34,7 +34,7 @@ use crate::restore::guard::trust::{Consent, Trust};
 use crate::restore::guard::{Guards, idle_excludes};
 use crate::restore::options::{Overwrite, OwnerMode, OwnerPolicy, RestoreOptions, Selection};
 use crate::restore::plan::owners::{Resolver, has_accounts};
-use crate::restore::plan::plan;
+use crate::restore::plan::{announce_trees, plan};
 use crate::restore::repository::{RepositorySource, origin_of};
 use crate::settings::values::SnapshotPath;
 use crate::sys::block::is_block_device;
@@ -316,11 +316,9 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     if indexed.repository().client().store().blocking().is_none() {
         options = options.from_afar(Budget::of_process());
     }
-    if options.selection.subpath.is_none() && options.selection.include.is_empty() {
-        indexed.expect_all_trees();
-    }
     let source = RepositorySource::new(&indexed)?;
     let origin = origin_of(&snapshot)?;
+    announce_trees(&source, &options.selection);
     if options.owners.mode == OwnerMode::ByName
         && options.target != Path::new("/")
         && process::is_root()

@@ -14,7 +14,7 @@ pub mod run;
 pub mod run_writer;
 pub mod segment;
 pub mod session;
-mod state;
+pub(crate) mod state;
 pub mod trust;
 
 #[cfg(test)]

@@ -30,7 +30,7 @@ use crate::restore::error::RestoreError;
 use crate::restore::guard::marks::Marks;
 use crate::restore::guard::trust::{Trust, Withheld};
 use crate::restore::guard::{Guards, Refusal};
-use crate::restore::options::RestoreOptions;
+use crate::restore::options::{RestoreOptions, Selection};
 use crate::restore::plan::items::{Action, Deletion, Item, Items, Respelling};
 use crate::restore::plan::owners::Resolver;
 use crate::restore::plan::schedule::{BlockRef, Schedule};
@@ -117,6 +117,13 @@ pub struct Counts {
     pub packs: u64,
 }
 
+/// Has the trees fetched ahead, unless `selection` is narrow. [`plan`] does so itself; call it to read trees earlier.
+pub fn announce_trees(source: &dyn Source, selection: &Selection) {
+    if selection.subpath.is_none() && selection.include.is_empty() {
+        source.expect_all_trees();
+    }
+}
+
 /// Plans the restore of `origin` from `source`, or refuses it.
 pub fn plan(
     source: &dyn Source,
@@ -129,6 +136,7 @@ pub fn plan(
     Resolver::new(&options.owners).check()?;
     guards.protected.admit(origin, options)?;
     monitor.event(Event::Stage("planning"));
+    announce_trees(source, &options.selection);
     let journal = journal::path_of(options, &source.repository_id(), origin.snapshot);
     let past = if options.resume { Past::read(&journal) } else { None };
     let root = match DirHandle::open_root(&options.target) {

@@ -64,6 +64,10 @@ impl Source for RepositorySource<'_> {
         Ok(decoder.finish().map_err(ReadError::Tree)?)
     }
 
+    fn expect_all_trees(&self) {
+        self.repository.expect_all_trees();
+    }
+
     fn release_trees(&self) {
         self.repository.release_trees();
     }

@@ -50,6 +50,8 @@ pub trait Source: Sync {
     fn tree(&self, list: &ChunkList) -> Result<Vec<Entry>, SourceError>;
     /// Passes the entries of a directory to `take`, and returns the names that the backup left out.
     fn each_entry(&self, list: &ChunkList, take: &mut TakeEntry<'_>) -> Result<LeftOut, SourceError>;
+    /// Announces that most trees of a snapshot will be read.
+    fn expect_all_trees(&self) {}
     /// Frees what was kept for reading trees.
     fn release_trees(&self) {}
     /// The chunk ids of `list`, with any indirection resolved.

@@ -1,5 +1,6 @@
 //! Computes the forecast for a plan.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
@@ -22,6 +23,8 @@ use crate::text::format::counted;
 const MEASURED_BYTES: u64 = 8 << 20;
 /// Minimum bytes for a valid measurement. A smaller read would time a cache, not the repository.
 const MEASURED_LEAST_BYTES: u64 = 512 << 10;
+/// The packs are read one after another, and a long history has thousands of small ones.
+const MEASURED_PACKS_MAX: usize = 8;
 
 /// The forecast for `content`; `missing` are programs that are not installed.
 pub fn forecast(
@@ -145,13 +148,16 @@ fn measured(context: &Context<'_>, content: &Content, place: &str) -> Option<f64
     measure(context, files).filter(|factor| factor.is_finite())
 }
 
-/// Fetches and decrypts the start of `files`, and returns the slowdown against a reference machine.
+/// Fetches and decrypts a part of `files`, and returns the slowdown against a reference machine.
 fn measure(context: &Context<'_>, files: &Files) -> Option<f64> {
     let source = RepositorySource::new(context.indexed).ok()?;
-    let rows = context.indexed.pack_rows(&files.packs.iter().map(|used| used.pack).collect()).ok()?;
+    let mut packs = Vec::from_iter(&files.packs);
+    packs.sort_by_key(|used| Reverse(used.bytes));
+    packs.truncate(MEASURED_PACKS_MAX);
+    let rows = context.indexed.pack_rows(&packs.iter().map(|used| used.pack).collect()).ok()?;
     let begun = Instant::now();
     let (mut bytes, mut requests) = (0u64, 0u64);
-    for used in &files.packs {
+    for used in packs {
         let row = rows.iter().find(|row| row.name == used.pack)?;
         let pack = PackRef { name: row.name, sealed_len: row.sealed_len };
         let wanted = (MEASURED_BYTES - bytes).min(used.bytes);

@@ -18,6 +18,7 @@ use crate::index::fetch::{self, SegmentListing};
 use crate::index::lookup::LookupTable;
 use crate::index::rows::{Location, PackRow};
 use crate::index::segment::{self, SegmentRows};
+use crate::index::state::Found;
 use crate::pack::reader::pack_key;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::store::key::Key;
@@ -49,14 +50,18 @@ pub(super) struct PartialIndex {
 }
 
 impl PartialIndex {
-    /// `None` if it takes the whole index to tell.
+    /// `None` if it takes the whole index to tell. `known` is what the index has said a moment ago.
     fn find(
         &mut self,
         indexed: &IndexedRepository,
         kind: ChunkKind,
         id: &ChunkId,
+        known: Option<Found>,
     ) -> Result<Option<Location>, ReadError> {
-        let mut found = self.at_hand(indexed, kind, id)?;
+        let mut found = match known {
+            Some(_) => self.sound(indexed, kind, id, known),
+            None => self.at_hand(indexed, kind, id)?,
+        };
         if found.is_none() && !self.unread.is_empty() {
             // The table has then cost as much as the whole index would.
             if self.hits.values().sum::<u64>() > STALE_MAX + fetch::cost_bytes(&self.listed) / DIRECTORY_BYTES
@@ -82,16 +87,26 @@ impl PartialIndex {
         kind: ChunkKind,
         id: &ChunkId,
     ) -> Result<Option<Location>, ReadError> {
+        Ok(self.sound(indexed, kind, id, indexed.index().find(kind, id)?))
+    }
+
+    /// The place that the index has `found`, unless it is in doubt, or else one from the directories.
+    fn sound(
+        &self,
+        indexed: &IndexedRepository,
+        kind: ChunkKind,
+        id: &ChunkId,
+        found: Option<Found>,
+    ) -> Option<Location> {
         let in_directories =
             || self.directories.iter().filter_map(|rows| rows.find(id)).find(|place| place.kind == kind);
-        let found = indexed.index().find(kind, id)?;
         if found.is_some_and(|found| found.is_disputed) {
-            return Ok(None);
+            return None;
         }
-        Ok(found
+        found
             .map(|found| found.place)
             .filter(|place| !indexed.index().is_suspect(&place.pack))
-            .or_else(in_directories))
+            .or_else(in_directories)
     }
 
     fn table(&mut self, indexed: &IndexedRepository) -> Option<&mut LookupTable> {
@@ -226,7 +241,12 @@ impl IndexedRepository {
     }
 
     pub(super) fn find_in_part(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<Location>, ReadError> {
-        lock(&self.partial).as_mut().map_or(Ok(None), |partial| partial.find(self, kind, id))
+        if lock(&self.partial).is_none() {
+            return Ok(None);
+        }
+        // This is most of the work, so threads do it side by side.
+        let known = self.index().find(kind, id)?;
+        lock(&self.partial).as_mut().map_or(Ok(None), |partial| partial.find(self, kind, id, known))
     }
 
     /// Fetches what the index lacks. Returns false if it was whole already.
