@@ -178,9 +178,16 @@ impl Site {
         });
     }
 
-    /// `None` too if it would take every record of a long history.
+    /// True if the status is not shown, because it would fetch every record of a long history.
+    pub(super) fn skips_health(&self) -> bool {
+        let repository = self.source.repository();
+        repository.client().is_distant()
+            && !self.catalogue().closed.is_empty()
+            && !hosts::is_cached(repository)
+    }
+
     pub(super) fn health(self: &Arc<Self>) -> Option<Arc<Health>> {
-        if !self.catalogue().closed.is_empty() && !hosts::is_cached(self.source.repository()) {
+        if self.skips_health() {
             return None;
         }
         let site = Arc::clone(self);

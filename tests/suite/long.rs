@@ -58,6 +58,10 @@ impl Site {
             (1..=LISTINGS_MAX).contains(&listings) && counts.1 < 150 && counts.2 <= 4,
             "{what}: {counts:?} {pages:?}"
         );
+        let looks = log.iter().filter(|line| line.starts_with("HEAD pre/fix/packs/")).count();
+        // Each night has a pack of contents and one of trees.
+        let (nights, packs) = (SHAPE.nights as usize, reads(&log, "packs"));
+        assert!(looks < nights * 3 / 2 && packs < nights * 5 / 2, "{what}: {looks} looks, {packs} reads");
         done
     }
 
@@ -100,8 +104,9 @@ fn rescues_and_drills(site: &Site) {
 fn browses(site: &Site) {
     let mut portal = site.cheaply("browse", || {
         let portal = Portal::of(site.command("browse"));
-        let hosts: Vec<Vec<u8>> =
-            links(&portal.get("").text()).iter().filter_map(|href| field(href, "host")).collect();
+        let start = portal.get("").text();
+        assert!(start.contains("run <code>lifeboat status --refresh"), "{start}");
+        let hosts: Vec<Vec<u8>> = links(&start).iter().filter_map(|href| field(href, "host")).collect();
         assert!(hosts.len() == 11 && hosts.contains(&b"young".into()) && !hosts.contains(&b"host2".into()));
         let calendar = links(&portal.get("calendar?host=shop").text());
         let ids = calendar.iter().filter_map(|href| String::from_utf8(field(href, "s")?).ok());

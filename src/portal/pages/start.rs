@@ -27,6 +27,10 @@ pub fn page(visit: &Visit<'_>) -> Page {
             saved.remove(host.name);
         }
         heading = "Hosts that are not watched";
+    } else if visit.site.skips_health() {
+        body.push_str(
+            "<p>To see the status of the hosts here, run <code>lifeboat status --refresh</code> once.</p>",
+        );
     }
     let row = |(host, known): (&&str, &Option<(u64, Timestamp)>)| {
         vec![
