@@ -16,6 +16,7 @@ import statistics
 import subprocess
 from pathlib import Path
 
+import first_file
 from bucket import Bucket
 from measured import init, remove, run
 
@@ -78,6 +79,8 @@ def generated(args: argparse.Namespace) -> None:
         old = min((work / "repo/snapshots/host1").iterdir(), key=lambda file: file.stat().st_mtime_ns).name[:8]
         for name in ["latest@host1/files", old, "latest@host1/files~1", "latest@/files"]:
             series.one_file(f"one file of {name}", *remote, "restore", f"{name}:{TWO}")
+    if "first" in args.only:
+        first_file.measure(work, lifeboat, series.bucket, args.rounds)
     if "host" in args.only:
         series.measure("one host", *remote, "restore", "latest@host0/files", "--target", "out")
         if sum(file.stat().st_size for file in (work / "out").rglob("file")) != NIGHTS * CHUNKS * 4096:
@@ -125,7 +128,7 @@ def main() -> None:
     parser.add_argument("--hosts", type=int, default=100)
     parser.add_argument("--delay", type=float, default=50, help="milliseconds until a request is answered")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--only", type=lambda text: text.split(","), default="upkeep,file,host,backup,bill")
+    parser.add_argument("--only", type=lambda text: text.split(","), default="upkeep,file,first,host,backup,bill")
     args = parser.parse_args()
     (beside_restic if args.restic else generated)(args)
 

@@ -16,9 +16,8 @@ class Cost:
     output: str
 
 
-def run(work: Path, *command: object) -> Cost:
-    """Fails unless the command succeeds."""
-    variables = {
+def environment(work: Path) -> dict[str, str]:
+    return {
         "PATH": os.environ["PATH"],
         "LIFEBOAT_REPO": f"{work}/repo",
         "LIFEBOAT_IDENTITY_FILE": f"{work}/identity",
@@ -35,10 +34,14 @@ def run(work: Path, *command: object) -> Cost:
         "AWS_SECRET_ACCESS_KEY": "bench",
         "AWS_EC2_METADATA_DISABLED": "true",
     }
+
+
+def run(work: Path, *command: object) -> Cost:
+    """Fails unless the command succeeds."""
     work.mkdir(parents=True, exist_ok=True)
     words = ["/usr/bin/time", "--format=%U %S %M", *map(str, command)]
     began = time.monotonic()
-    done = subprocess.run(words, env=variables, cwd=work, capture_output=True, text=True, check=False)
+    done = subprocess.run(words, env=environment(work), cwd=work, capture_output=True, text=True, check=False)
     seconds = time.monotonic() - began
     if done.returncode != 0:
         raise SystemExit(f"{' '.join(words[2:])} ended with {done.returncode}: {done.stdout[-2000:]}{done.stderr}")
