@@ -304,7 +304,7 @@ def difference(source, restored, with_times=True):
     return None
 
 
-def one_turn(tool, corpus, log, verify):
+def one_turn(tool, corpus, log, verify, is_short=False):
     """One tool through all steps, in an area of its own that is removed afterwards. A turn to `verify` is also watched."""
     shutil.rmtree(tool.area, ignore_errors=True)
     for directory in ("home", "cache", "config", "state", "out"):
@@ -322,7 +322,7 @@ def one_turn(tool, corpus, log, verify):
     result["init"] = step("init", "init")
     tool.prepare()
     archive = "first"
-    for archive in ["first", "nochange"] + ["second"] * (2 in corpus.versions):
+    for archive in ["first", "nochange"] + ["second"] * (2 in corpus.versions and not is_short):
         if archive == "second":
             corpus.switch(2)
         result[archive] = step("backup", archive)
@@ -429,6 +429,8 @@ def table(name, rounds, tools):
         best = statistics.median(min(theirs) / ours for ours, *theirs in zip(series[reference], *others, strict=True))
         cells.append(f"{best:.2f}")
         lines.append(f"| {step} {what.split('_')[0]} | {' | '.join(cells)} |")
+    if "limits" not in rounds[0]:
+        return "\n".join(lines)
     lines.append(f"\nLimits on version 1, and the median of limit ÷ a step of {reference}:\n")
     for limit, step in {"tar|zstd": "first", "cat": "first", "find": "nochange", "cp -a": "restore"}.items():
         seconds = statistics.median(turn["limits"][limit]["seconds"] for turn in rounds)
@@ -459,6 +461,7 @@ def arguments():
     parser.add_argument("--corpus", default=",".join(corpora.ALL), help="a list (default: %(default)s)")
     parser.add_argument("--tool", help=f"a list of {', '.join(TOOLS)} (default: all that need no program to be named)")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--short", action="store_true", help="leave out the second version and the limits")
     parser.add_argument("--history", type=int, metavar="N", help="measure the life of a repository with N backups instead")
     parser.add_argument("--files", type=int, default=3000, help="in the tree of --history (default: %(default)s)")
     parser.add_argument("--lifeboat", metavar="PATH", help="the same as --program lifeboat=PATH")
@@ -501,13 +504,14 @@ def main():
         corpus = corpora.ALL[name](options.work / "corpora" / name)
         corpus.ensure()
         rounds = report["corpora"][name] = []
-        watched = {tool_name: one_turn(tool, corpus, log, verify=True) for tool_name, tool in zip(names, tools)}
+        watched = {tool_name: one_turn(tool, corpus, log, verify=True, is_short=options.short) for tool_name, tool in zip(names, tools)}
         for number in range(options.rounds):
             turn = {}
             for tool_name, tool in zip(names, tools):
-                turn[tool_name] = one_turn(tool, corpus, log, verify=False)
+                turn[tool_name] = one_turn(tool, corpus, log, verify=False, is_short=options.short)
                 print(f"{name} {number + 1}/{options.rounds} {tool_name}", file=sys.stderr, flush=True)
-            turn["limits"] = limits(corpus, options.work / "run" / "limits", log)
+            if not options.short:
+                turn["limits"] = limits(corpus, options.work / "run" / "limits", log)
             rounds.append(turn)
             if options.json:  # After every round, so that an interrupted run is not lost.
                 options.json.write_text(json.dumps(report, indent=1))
