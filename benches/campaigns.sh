@@ -2,7 +2,7 @@
 # Plays at full length what the tests only sample: every cell of their tables, and many more seeds. Takes hours, and
 # needs root, as .ci/system does. `LIFEBOAT_TEST_SEED=N` gives the property tests other cases.
 #
-#     benches/campaigns.sh [tests] [system] [converge] [rules] [ledger] [machines] [journeys] [year] [disks] [buckets] [loads]
+#     benches/campaigns.sh [tests] [system] [converge] [rules] [ledger] [machines] [journeys] [year] [disks] [buckets] [earlier] [loads]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -21,7 +21,7 @@ extensions() {
   make -C "${PG_CRON_SOURCE:?}" PG_CONFIG="$POSTGIS_18/pg_config" CC=gcc CFLAGS='-O1 -fPIC -w' with_llvm=no install
 }
 
-[ $# -gt 0 ] || set -- tests system converge rules ledger machines journeys year disks buckets
+[ $# -gt 0 ] || set -- tests system converge rules ledger machines journeys year disks buckets earlier
 failed=()
 for campaign; do
   case $campaign in
@@ -39,6 +39,7 @@ for campaign; do
       command -v radosgw >/dev/null || apt-get install -y -q --no-install-recommends radosgw ceph-mon ceph-osd
       printf '%s\n' minio garage ceph | LB=$program xargs -n 1 tests/buckets/run
       ;;
+    earlier) benches/earlier.sh "$program" "$(.ci/older 886c0778)" ;;
     loads)
       extensions
       printf '%s\n' postgres\ {"$(dirname /usr/lib/postgresql/*/bin/initdb)","$POSTGIS_18"} mysql\ {/usr/bin,"$LIFEBOAT_TEST_MYSQL_8","$LIFEBOAT_TEST_MYSQL"} |
