@@ -32,6 +32,7 @@ use crate::restore::guard::trust::{Trust, Withheld};
 use crate::restore::guard::{Guards, Refusal};
 use crate::restore::options::{RestoreOptions, Selection};
 use crate::restore::plan::items::{Action, Deletion, Item, Items, Respelling};
+use crate::restore::plan::listing::Listing;
 use crate::restore::plan::owners::Resolver;
 use crate::restore::plan::schedule::{BlockRef, Schedule};
 use crate::restore::plan::scouts::Scouts;
@@ -154,7 +155,7 @@ pub fn plan(
     let (mut found, withheld) = walk_as_trusted(guards.trust, |withheld| {
         let (guarded, watch) = ((&marks, withheld), (monitor, interrupt));
         let walk = Walk::new(source, origin, options, guarded, past.as_ref(), root.clone(), watch)?;
-        Scouts::beside(source, options.workers, |scouts| walk.run(&scouts))
+        Scouts::beside(|list| Listing::scout(source, list), options.workers, |scouts| walk.run(&scouts))
     })?;
     source.release_trees();
     found.idle_excludes.retain(|pattern| guards.typed_excludes.contains(pattern));

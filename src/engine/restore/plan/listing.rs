@@ -39,7 +39,7 @@ pub(in crate::restore) struct Listing {
 pub(in crate::restore) struct Scouted {
     /// Of a file's first chunks.
     pub places: Vec<Location>,
-    pub directory: Option<Arc<Ticket>>,
+    pub directory: Option<Arc<Ticket<(Listing, LeftOut)>>>,
 }
 
 impl Listing {
@@ -90,19 +90,21 @@ impl Listing {
         self.ignore_file.as_ref()
     }
 
-    /// Looks up the chunks of the files.
-    pub fn locate(&mut self, source: &dyn Source) {
-        let files = self
+    /// Like [`Self::read`], and looks up the chunks of the files too.
+    pub fn scout(source: &dyn Source, list: &ChunkList) -> Option<(Self, LeftOut)> {
+        let (mut listing, left_out) = Self::read(source, list).ok()?;
+        let files = listing
             .decoded
             .iter_mut()
             .filter(|(entry, _)| entry.kind == EntryKind::File && !entry.chunks.indirect);
         for (entry, scouted) in files {
             scouted.places = entry.chunks.ids.iter().map_while(|id| source.locate(id).ok()).collect();
         }
+        Some((listing, left_out))
     }
 
     /// Has the next subdirectories read.
-    pub fn look_ahead(&mut self, scouts: &Scouts) {
+    pub fn look_ahead(&mut self, scouts: &Scouts<(Self, LeftOut)>) {
         while self.tickets < scouts.reach
             && let Some((entry, scouted)) = self.decoded.get_mut(self.offered)
         {

@@ -9,9 +9,7 @@ use std::thread;
 use crossbeam_channel::{Sender, unbounded};
 
 use crate::base::budget::Budget;
-use crate::repo::tree::{ChunkList, LeftOut};
-use crate::restore::plan::listing::Listing;
-use crate::restore::source::Source;
+use crate::repo::tree::ChunkList;
 use crate::sys::parallel::{self, lock};
 
 /// More would only wait for the walk.
@@ -20,54 +18,57 @@ const SCOUTS_MAX: usize = 4;
 const TREE_CHUNKS_MAX: usize = 2;
 
 /// A directory that the walk will need.
-pub(in crate::restore) struct Ticket {
+pub(in crate::restore) struct Ticket<D> {
     list: ChunkList,
     /// Locked while a scout reads.
-    state: Mutex<State>,
+    state: Mutex<State<D>>,
 }
 
-enum State {
+enum State<D> {
     Waiting,
-    Read(Box<(Listing, LeftOut)>),
+    Read(D),
     Taken,
 }
 
-impl Ticket {
+impl<D> Ticket<D> {
     /// The directory, unless no scout has begun on it or could read it.
-    pub fn take(&self) -> Option<(Listing, LeftOut)> {
+    pub fn take(&self) -> Option<D> {
         match std::mem::replace(&mut *lock(&self.state), State::Taken) {
-            State::Read(read) => Some(*read),
+            State::Read(read) => Some(read),
             State::Waiting | State::Taken => None,
         }
     }
 
-    fn scout(&self, source: &dyn Source) {
+    fn scout(&self, read: impl Fn(&ChunkList) -> Option<D>) {
         let mut state = lock(&self.state);
         if matches!(*state, State::Waiting)
-            && let Ok((mut listing, left_out)) = Listing::read(source, &self.list)
+            && let Some(directory) = read(&self.list)
         {
-            listing.locate(source);
-            *state = State::Read(Box::new((listing, left_out)));
+            *state = State::Read(directory);
         }
     }
 }
 
-pub(in crate::restore) struct Scouts {
-    tickets: Sender<Weak<Ticket>>,
+pub(in crate::restore) struct Scouts<D> {
+    tickets: Sender<Weak<Ticket<D>>>,
     /// How many of a directory's subdirectories are read ahead.
     pub reach: usize,
 }
 
-impl Scouts {
-    /// Calls `walk` with scouts, which end when it drops them.
-    pub fn beside<T>(source: &dyn Source, workers: usize, walk: impl FnOnce(Self) -> T) -> T {
+impl<D: Send> Scouts<D> {
+    /// Calls `walk` with scouts that `read` directories, and end when it drops them.
+    pub fn beside<T>(
+        read: impl Fn(&ChunkList) -> Option<D> + Sync,
+        workers: usize,
+        walk: impl FnOnce(Self) -> T,
+    ) -> T {
         let count =
             if Budget::of_process().is_tight() { 0 } else { parallel::workers(workers).min(SCOUTS_MAX) };
-        let (tickets, queue) = unbounded::<Weak<Ticket>>();
+        let (tickets, queue) = unbounded::<Weak<Ticket<D>>>();
         thread::scope(|scope| {
             for _ in 0..count {
                 let scout =
-                    || queue.iter().filter_map(|ticket| ticket.upgrade()).for_each(|one| one.scout(source));
+                    || queue.iter().filter_map(|ticket| ticket.upgrade()).for_each(|one| one.scout(&read));
                 // Without the thread, the walk reads all by itself.
                 let _ = thread::Builder::new().name("scout".into()).spawn_scoped(scope, scout);
             }
@@ -76,7 +77,7 @@ impl Scouts {
     }
 
     /// Asks for the directory `list`, unless it is large.
-    pub fn send(&self, list: &ChunkList) -> Option<Arc<Ticket>> {
+    pub fn send(&self, list: &ChunkList) -> Option<Arc<Ticket<D>>> {
         if list.indirect || list.ids.len() > TREE_CHUNKS_MAX {
             return None;
         }

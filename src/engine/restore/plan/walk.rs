@@ -11,7 +11,7 @@ use crate::base::ids::PackName;
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::filter::{DirFilter, Filter};
 use crate::repo::tree::links::FileIdentity;
-use crate::repo::tree::{ChunkList, Entry, EntryKind};
+use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut};
 use crate::restore::earlier::journal::Past;
 use crate::restore::earlier::receipt::{Mark, Receipt};
 use crate::restore::error::RestoreError;
@@ -217,7 +217,10 @@ impl<'a> Walk<'a> {
         })
     }
 
-    pub(in crate::restore) fn run(mut self, scouts: &Scouts) -> Result<Found, RestoreError> {
+    pub(in crate::restore) fn run(
+        mut self,
+        scouts: &Scouts<(Listing, LeftOut)>,
+    ) -> Result<Found, RestoreError> {
         self.load_rules()?;
         let mut frames = vec![self.start()?];
         while let (depth, Some(frame)) = (frames.len(), frames.last_mut()) {
