@@ -206,13 +206,13 @@ fn a_copy_that_is_killed_goes_on_later() {
         assert_eq!(world.run(&["backup", "source"]).status, Some(0));
     }
     let (other, killer) = (Other::new(&world, "apart", false), crate::killing::Killer::new());
-    // These are the writes of side files, so each kill leaves a part of a snapshot behind.
-    for at in 2..=4 {
+    // These are the writes of side files. A pack appears only after its parity is written, and two packs race.
+    let has_packs = || !files_below(&other.place.join("packs")).is_empty();
+    for at in (2..).take_while(|at| *at <= 4 || !has_packs()) {
         let (to, key) = (other.place.to_str().unwrap(), world.path("other-key"));
         let words = ["copy", "--to", to, "--other-identity", key.to_str().unwrap()];
         assert!(killer.kills(world.command(&words), "*/tmp/apart/*", at));
     }
-    assert!(!files_below(&other.place.join("packs")).is_empty());
     assert_eq!(other.copy(&[]).status, Some(0));
     assert_same(&world.path("source"), &restore_from(&other, "latest", "out"));
     other.assert_sound();
