@@ -18,7 +18,7 @@ use crate::repo::tree::{ChunkList, Entry};
 use crate::sources::catalogue::{Catalogue, CatalogueWriter};
 use crate::sources::root::RootNode;
 use crate::sources::walk::Walk;
-use crate::sys::{parallel, process};
+use crate::sys::{memory, parallel, process};
 
 #[derive(Clone, Copy)]
 pub(super) struct Pass<'p> {
@@ -44,6 +44,8 @@ impl Pass<'_> {
         copies: Option<Copies<'_>>,
     ) -> Result<ChunkList, BackupError> {
         let Self { storer, resolved, roots, .. } = *self;
+        // The buffers that are needed again are pooled. The others would stay behind in each worker's heap.
+        memory::return_large_buffers();
         let stopped = AtomicBool::new(false);
         let walk = Walk::new(&resolved.filter, process::raise_open_files_limit())
             .reserving(self.attached.is_some())
