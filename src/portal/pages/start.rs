@@ -35,7 +35,9 @@ pub fn page(visit: &Visit<'_>) -> Page {
     let row = |(host, known): (&&str, &Option<(u64, Timestamp)>)| {
         vec![
             link(&calendar_href(host), &escape(host)),
-            known.map(|(count, _)| format::counted(count, "snapshot", "snapshots")).unwrap_or_default(),
+            known.map_or("not counted yet".into(), |(count, _)| {
+                format::counted(count, "snapshot", "snapshots")
+            }),
             known.map(|(_, newest)| local(newest, DAY_AND_MINUTE)).unwrap_or_default(),
         ]
     };
