@@ -1,5 +1,7 @@
 //! A mount shows what was backed up, or fails with EIO, whatever happens to the repository beneath it.
 
+mod shelves;
+
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader};
 use std::net::{Shutdown, TcpListener, TcpStream};

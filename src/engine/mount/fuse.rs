@@ -16,12 +16,13 @@ use crossbeam_channel::{Receiver, RecvTimeoutError, bounded};
 use fuser::{
     Config, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, InitFlags,
     KernelConfig, LockOwner, MountOption, OpenFlags, ReplyAttr, ReplyData, ReplyDirectoryPlus, ReplyEntry,
-    ReplyLseek, ReplyOpen, ReplyXattr, Request, Session, SessionACL, SessionUnmounter,
+    ReplyLseek, ReplyOpen, ReplyXattr, Request, RequestId, Session, SessionACL, SessionUnmounter,
 };
 
 use crate::base::monitor::Interrupt;
 use crate::base::time::Timestamp;
 use crate::mount::view::{Facts, Refusal, View, holes_of};
+use crate::mount::waiting::WaitingReplies;
 use crate::repo::tree::EntryKind;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::mounts::{Mounts, OWN_SOURCE};
@@ -64,7 +65,8 @@ impl Connection {
             config.mount_options.push(MountOption::DefaultPermissions);
             config.acl = SessionACL::All;
         }
-        let answers = Answers { view, allows_others, needs_open: true };
+        let (lookups, listings) = (WaitingReplies::new(), WaitingReplies::new());
+        let answers = Answers { view, allows_others, needs_open: true, lookups, listings };
         let mut session = Session::new(answers, point, &config).map_err(failed)?;
         let (unmounter, (end, ended)) = (session.unmount_callable(), bounded(1));
         thread::Builder::new().spawn(move || end.send(session.run()).is_ok()).map_err(failed)?;
@@ -109,6 +111,9 @@ struct Answers {
     allows_others: bool,
     /// True if the kernel cannot do without opening files.
     needs_open: bool,
+    /// Reads need no such table: a reader waits for the page cache, where it can be killed.
+    lookups: WaitingReplies<ReplyEntry>,
+    listings: WaitingReplies<ReplyDirectoryPlus>,
 }
 
 impl Filesystem for Answers {
@@ -128,10 +133,21 @@ impl Filesystem for Answers {
         Ok(())
     }
 
-    fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        match self.view.look_up(parent.0, name.as_bytes()) {
-            Ok(facts) => reply.entry(&time_to_live(&facts), &attributes(&facts), Generation(0)),
-            Err(refusal) => reply.error(errno(refusal)),
+    fn interrupt(&self, _: &Request, request: RequestId) -> Result<(), Errno> {
+        let lookup = self.lookups.take_if_killed(request.0).map(|reply| reply.error(Errno::EINTR));
+        let listing = self.listings.take_if_killed(request.0).map(|reply| reply.error(Errno::EINTR));
+        // The kernel reports only the first signal. With this error, fuser asks again until there is an answer.
+        lookup.or(listing).ok_or(Errno::EAGAIN)
+    }
+
+    fn lookup(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
+        match self.lookups.during(origin(request), reply, || self.view.look_up(parent.0, name.as_bytes())) {
+            (Some(reply), Ok(facts)) => {
+                reply.entry(&time_to_live(&facts), &attributes(&facts), Generation(0))
+            }
+            (Some(reply), Err(refusal)) => reply.error(errno(refusal)),
+            (None, Ok(facts)) => self.view.forget(facts.number, 1),
+            (None, Err(_)) => {}
         }
     }
 
@@ -189,12 +205,17 @@ impl Filesystem for Answers {
 
     fn readdirplus(
         &self,
-        _: &Request,
+        request: &Request,
         inode: INodeNo,
         _: FileHandle,
         offset: u64,
-        mut reply: ReplyDirectoryPlus,
+        reply: ReplyDirectoryPlus,
     ) {
+        let mut reply = match self.listings.during(origin(request), reply, || self.view.load(inode.0)) {
+            (Some(reply), Ok(())) => reply,
+            (Some(reply), Err(refusal)) => return reply.error(errno(refusal)),
+            (None, _) => return,
+        };
         if offset < DOTS {
             let own = match self.view.facts(inode.0) {
                 Ok(facts) => attributes(&facts),
@@ -228,6 +249,10 @@ impl Filesystem for Answers {
         let names = pairs.map(|pairs| pairs.into_iter().flat_map(|(name, _)| name.into_iter().chain([0])));
         send_sized(names.map(Iterator::collect), size, reply);
     }
+}
+
+fn origin(request: &Request) -> (u64, u32) {
+    (request.request_id().0, request.pid())
 }
 
 /// Sends `value` if it fits into `room` bytes. With no room at all, the caller asks for the length.

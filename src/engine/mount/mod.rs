@@ -17,6 +17,7 @@ mod links;
 mod shelves;
 mod trees;
 mod view;
+mod waiting;
 
 use std::path::Path;
 use std::sync::Arc;

@@ -32,7 +32,9 @@ const NAME_MAX_BYTES: usize = 240;
 /// The shortest time between two looks at a remote store.
 const DISTANT_PAUSE: Duration = Duration::from_secs(3);
 /// How long a listing waits for the store.
-const PATIENCE: Duration = Duration::from_secs(3);
+pub const PATIENCE: Duration = Duration::from_secs(3);
+/// The same for `latest`, where nothing would show that the answer is outdated.
+pub const LATEST_PATIENCE: Duration = Duration::from_secs(30);
 
 #[derive(Clone)]
 pub enum Item {
@@ -50,6 +52,14 @@ pub struct Shelf {
     pub items: BTreeMap<String, (Item, Timestamp)>,
     /// What must be read before it can be shown whole.
     closed: Option<Wanted>,
+    /// Items that can be entered, but would only repeat others in a listing.
+    unlisted: BTreeSet<String>,
+}
+
+impl Shelf {
+    pub fn listed(&self) -> impl Iterator<Item = (&String, &(Item, Timestamp))> {
+        self.items.iter().filter(|(name, _)| !self.unlisted.contains(*name))
+    }
 }
 
 pub struct Shelves {
@@ -61,7 +71,6 @@ struct Listing {
     watch: SnapshotWatch,
     repository: Repository,
     filter: Filter,
-
     shelves: Mutex<HashMap<String, Arc<Shelf>>>,
 }
 
@@ -69,12 +78,19 @@ impl Shelves {
     pub fn open(source: Arc<Source>, filter: Filter) -> Result<Self, Unread> {
         let repository = source.repository().clone();
         let hosts: BTreeSet<String> = filter.hosts.iter().map(|host| name::plain(host).to_owned()).collect();
+        let is_filtered = Filter { machine: None, ..filter.clone() } != Filter::default();
         // An outline does not show which hosts have begun a job or a tag lately.
-        let needs_newest =
-            hosts.is_empty() && Filter { machine: None, ..filter.clone() } != Filter::default();
+        let needs_newest = hosts.is_empty() && is_filtered;
         let watch = SnapshotWatch::new(source, Wanted { hosts, needs_newest });
         let listing = Listing { watch, repository, filter, shelves: Mutex::default() };
         listing.read()?;
+        if is_filtered && lock(&listing.shelves).is_empty() {
+            let text = format!(
+                "no snapshot matches{}, so the mount is empty; see `lifeboat snapshots`",
+                listing.filter
+            );
+            listing.repository.listener().warn(&text);
+        }
         Ok(Self { listing: Arc::new(listing), looking: Errand::default() })
     }
 
@@ -94,10 +110,10 @@ impl Shelves {
     }
 
     /// Looks for new and forgotten snapshots.
-    pub fn look(&self) {
+    pub fn look(&self, patience: Duration) {
         let listing = Arc::clone(&self.listing);
         let pause = if listing.repository.client().is_distant() { DISTANT_PAUSE } else { Duration::ZERO };
-        self.looking.run(pause, PATIENCE, move || {
+        self.looking.run(pause, patience, move || {
             if let Some(unread) = listing.read().err().filter(|unread| unread.kind != ErrorKind::Interrupted)
             {
                 listing.repository.listener().warn(&format!("new snapshots are not shown: {}", unread.why));
@@ -122,8 +138,9 @@ impl Listing {
 /// Every directory above the snapshots of `list`, by its path.
 fn arrange(list: &SnapshotList, filter: &Filter, now: Timestamp) -> HashMap<String, Arc<Shelf>> {
     let mut shelves: HashMap<String, (Shelf, SnapshotList)> = HashMap::new();
-    for snapshot in &list.snapshots {
-        let (names, Some(root)) = (names_of(snapshot), snapshot.root.read()) else { continue };
+    let shared = shared_names(list);
+    for (snapshot, names) in list.snapshots.iter().flat_map(|snapshot| paths_of(snapshot, &shared)) {
+        let Some(root) = snapshot.root.read() else { continue };
         for (depth, name) in names.iter().enumerate() {
             let (shelf, below) = shelves.entry(names[..depth].join("/")).or_default();
             let item = match depth {
@@ -132,6 +149,10 @@ fn arrange(list: &SnapshotList, filter: &Filter, now: Timestamp) -> HashMap<Stri
             };
             // The snapshots come oldest first, so the newest time stays.
             shelf.items.insert(name.clone(), (item, snapshot.time));
+            if depth == 0 && shared.contains(name) {
+                shelf.unlisted.insert(name.clone());
+                continue;
+            }
             shelf.time = snapshot.time;
             below.snapshots.push(snapshot.clone());
             if list.is_abridged(snapshot) && (depth > 0 || list.is_outline) {
@@ -149,6 +170,22 @@ fn arrange(list: &SnapshotList, filter: &Filter, now: Timestamp) -> HashMap<Stri
         (path, Arc::new(shelf))
     };
     shelves.into_iter().map(finish).collect()
+}
+
+/// The names of hosts that are listed by machine, as in `web[d0a5]`. They lead to the snapshots of all those
+/// machines, because a path must stay valid when a second machine comes to light.
+fn shared_names(list: &SnapshotList) -> BTreeSet<String> {
+    let hosts = |has_twin: bool| -> BTreeSet<String> {
+        let snapshots = list.snapshots.iter().filter(|one| one.twin.is_some() == has_twin);
+        snapshots.map(|one| plain(one.current_host())).collect()
+    };
+    &hosts(true) - &hosts(false)
+}
+
+fn paths_of<'s>(snapshot: &'s Snapshot, shared: &BTreeSet<String>) -> Vec<(&'s Snapshot, [String; 3])> {
+    let (names, host) = (names_of(snapshot), plain(snapshot.current_host()));
+    let second = shared.contains(&host).then(|| [host, names[1].clone(), names[2].clone()]);
+    second.into_iter().chain([names]).map(|names| (snapshot, names)).collect()
 }
 
 /// Host, job and own name. The time is local, as `lifeboat snapshots` shows it, but without colons, which

@@ -11,7 +11,7 @@ use crate::mount::files::Files;
 use crate::mount::findings::Findings;
 use crate::mount::inodes::{Inodes, Key};
 use crate::mount::links::{Links, SEVERAL};
-use crate::mount::shelves::{Item, LATEST, Shelves};
+use crate::mount::shelves::{Item, LATEST, LATEST_PATIENCE, PATIENCE, Shelves};
 use crate::mount::trees::{Dir, Tree, Trees, made_up};
 use crate::mount::{Ended, Shown};
 use crate::repo::following::{Source, Unread};
@@ -113,12 +113,23 @@ impl View {
                     return Err(Refusal::Unread);
                 }
                 if name == LATEST || !shelves.get(&path).items.contains_key(name) {
-                    shelves.look();
+                    shelves.look(if name == LATEST { LATEST_PATIENCE } else { PATIENCE });
                 }
                 let (item, time) = shelves.get(&path).items.get(name).cloned().ok_or(Refusal::NotFound)?;
                 Ok(self.hold_item(&path, name, item, time))
             }
             _ => Err(Refusal::Invalid),
+        }
+    }
+
+    /// Fetches the directory `number`, however long that takes. Call it before [`Self::list`].
+    pub fn load(&self, number: u64) -> Answer<()> {
+        match (self.node(number)?, &self.shelves) {
+            (Node::Dir(dir), _) => self.tree(&dir).map(drop),
+            (Node::Shelf(path), Some(shelves)) if !path.is_empty() && !shelves.enter(&path) => {
+                Err(Refusal::Unread)
+            }
+            _ => Ok(()),
         }
     }
 
@@ -147,16 +158,13 @@ impl View {
                 }
             }
             (Node::Shelf(path), Some(shelves)) => {
-                if !path.is_empty() && !shelves.enter(&path) {
-                    return Err(Refusal::Unread);
-                }
                 if after == 0 {
-                    shelves.look();
+                    shelves.look(PATIENCE);
                 }
                 // Positions follow from the names, so that they hold while snapshots come and go.
                 let shelf = shelves.get(&path);
                 let position = |name: &String| Key::ROOT.named(name.as_bytes()).number;
-                let mut items: Vec<_> = shelf.items.iter().map(|item| (position(item.0), item)).collect();
+                let mut items: Vec<_> = shelf.listed().map(|item| (position(item.0), item)).collect();
                 items.sort_by_key(|(position, _)| *position);
                 for (position, (name, (item, time))) in items {
                     if position > after && !offer(position, self.hold_item(&path, name, item.clone(), *time))

@@ -35,6 +35,15 @@ pub fn is_alive(pid: u32) -> bool {
     !matches!(rustix::process::test_kill_process(pid), Err(rustix::io::Errno::SRCH))
 }
 
+/// Whether the thread `id` will end as soon as its system call returns. The kernel turns a fatal signal into a
+/// pending SIGKILL for every thread, unless it dumps core.
+pub fn is_being_killed(id: u32) -> bool {
+    let status = fs::read_to_string(format!("/proc/{id}/status")).unwrap_or_default();
+    let pending =
+        status.lines().find_map(|line| u128::from_str_radix(line.strip_prefix("SigPnd:")?.trim(), 16).ok());
+    pending.is_some_and(|signals| signals & (1 << (libc::SIGKILL - 1)) != 0)
+}
+
 /// A process, in a form by which another on the same machine can tell later that it has ended.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ProcessMark {

@@ -1,0 +1,41 @@
+//! Replies that wait for the store, kept where they can be given up.
+//!
+//! The kernel lets no process end while its request is being answered, and an outage may take minutes. Only a
+//! reader that is being killed is let go: others do not expect a file system to fail because of a signal.
+
+use std::collections::HashMap;
+use std::sync::Mutex;
+
+use crate::sys::parallel::lock;
+use crate::sys::process;
+
+/// Each reply with the thread that waits for it, by the number of its request.
+pub struct WaitingReplies<R>(Mutex<HashMap<u64, (u32, R)>>);
+
+impl<R> WaitingReplies<R> {
+    pub fn new() -> Self {
+        Self(Mutex::default())
+    }
+
+    /// Keeps `reply` during `work`, and returns it unless it was given up.
+    pub fn during<T>(
+        &self,
+        (request, reader): (u64, u32),
+        reply: R,
+        work: impl FnOnce() -> T,
+    ) -> (Option<R>, T) {
+        lock(&self.0).insert(request, (reader, reply));
+        let done = work();
+        (self.take(request), done)
+    }
+
+    /// Gives up the reply to `request`, if its reader is being killed.
+    pub fn take_if_killed(&self, request: u64) -> Option<R> {
+        let reader = lock(&self.0).get(&request)?.0;
+        process::is_being_killed(reader).then(|| self.take(request))?
+    }
+
+    fn take(&self, request: u64) -> Option<R> {
+        lock(&self.0).remove(&request).map(|(_, reply)| reply)
+    }
+}
