@@ -242,7 +242,7 @@ def clusters(args: argparse.Namespace, site: Site) -> None:
         site.sql("CHECKPOINT")
         site.drain()
         for name in ("packs", "index", "snapshots", "sessions", "hosts"):
-            site.run("sh", "-c", 'find "$0" -type f -delete 2> /dev/null; true', site.work / "repo" / name, as_root=True)
+            site.attempt("find", *with_sides(site, name), "-type", "f", "-delete", as_root=True)
         for name in ("state", "cache"):
             shutil.rmtree(site.work / name, ignore_errors=True)
         measure("first backup", 0, site.lifeboat, "backup", "db")
@@ -273,8 +273,13 @@ def warm(directory: Path, mib: float) -> None:
             file.write(bytes(2**20))
 
 
-def size(directory: Path) -> float:
-    return sum(path.stat().st_size for path in directory.rglob("*") if path.is_file()) / 2**20
+def with_sides(site: Site, *names: str) -> tuple[Path, ...]:
+    """These folders of the repository, and those of their parity and spares."""
+    return tuple(site.work / above / name for above in ("repo", "repo/parity") for name in names)
+
+
+def size(*directories: Path) -> float:
+    return sum(path.stat().st_size for one in directories for path in one.rglob("*") if path.is_file()) / 2**20
 
 
 def space(args: argparse.Namespace, site: Site) -> None:
@@ -283,9 +288,12 @@ def space(args: argparse.Namespace, site: Site) -> None:
     site.sql("VACUUM FREEZE")
     peer, theirs = backrest(site), site.work / "pg/backrest/repo"
     site.drain()
-    places = {"bases": (site.work / "repo/packs", theirs / "backup"), "log": (site.work / "repo/wal", theirs / "archive")}
+    places = {
+        "bases": (with_sides(site, "packs", "index", "snapshots"), (theirs / "backup",)),
+        "log": (with_sides(site, "wal"), (theirs / "archive",)),
+    }
     # Only Lifeboat has the log of the tables' creation.
-    before = {place: size(place) for pair in places.values() for place in pair}
+    before = {place: size(*place) for pair in places.values() for place in pair}
     for _ in range(7):
         site.run("pgbench", "-n", "-c2", f"-t{args.transactions // 2}")
         site.sql("INSERT INTO events SELECT n, md5(random()::text), now() FROM generate_series(1, 20000) n")
@@ -294,7 +302,7 @@ def space(args: argparse.Namespace, site: Site) -> None:
     site.drain()
     print(f"the cluster: {size(site.data) - size(site.data / 'pg_wal'):.0f} MiB")
     for what, pair in places.items():
-        one, two = (size(place) - before[place] for place in pair)
+        one, two = (size(*place) - before[place] for place in pair)
         print(f"{what}: lifeboat {one:.1f} MiB, pgBackRest {two:.1f} MiB, ratio {two / one:.2f}")
 
 
