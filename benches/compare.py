@@ -462,6 +462,7 @@ def arguments():
     parser.add_argument("--tool", help=f"a list of {', '.join(TOOLS)} (default: all that need no program to be named)")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--short", action="store_true", help="leave out the second version and the limits")
+    parser.add_argument("--no-limits", action="store_true", help="leave out the limits")
     parser.add_argument("--history", type=int, metavar="N", help="measure the life of a repository with N backups instead")
     parser.add_argument("--files", type=int, default=3000, help="in the tree of --history (default: %(default)s)")
     parser.add_argument("--lifeboat", metavar="PATH", help="the same as --program lifeboat=PATH")
@@ -510,7 +511,7 @@ def main():
             for tool_name, tool in zip(names, tools):
                 turn[tool_name] = one_turn(tool, corpus, log, verify=False, is_short=options.short)
                 print(f"{name} {number + 1}/{options.rounds} {tool_name}", file=sys.stderr, flush=True)
-            if not options.short:
+            if not (options.short or options.no_limits):
                 turn["limits"] = limits(corpus, options.work / "run" / "limits", log)
             rounds.append(turn)
             if options.json:  # After every round, so that an interrupted run is not lost.
