@@ -9,6 +9,8 @@ use lifeboat::crypto::x25519::Identity;
 use crate::program::{NoSideFiles, Run, Sandbox, finish};
 use crate::world::{assert_same, files_below, make_sample, noise};
 
+mod outage;
+
 /// A sandbox with a repository on the replicas `a`, `b` and `c`.
 struct Replicated {
     sandbox: Sandbox,
@@ -89,6 +91,7 @@ impl Replicated {
         command.env("LIFEBOAT_CONFIG", self.path("lifeboat.toml"));
         command.env("LIFEBOAT_STATE_DIR", self.path("state")).env("LIFEBOAT_CACHE_DIR", self.path("cache"));
         command.env("AWS_ACCESS_KEY_ID", "id").env("AWS_SECRET_ACCESS_KEY", "secret");
+        command.env("AWS_EC2_METADATA_DISABLED", "true");
         command
     }
 

@@ -37,7 +37,7 @@ const LEVEL_LIMIT: Duration = Duration::from_secs(4 * 3600);
 pub fn complete(repository: &Repository, interrupt: &Interrupt) -> Option<SetState> {
     let client = repository.client();
     let members = client.store().replicas()?.set().members();
-    within(client, interrupt, SETTLE_LIMIT, DRAIN_LIMIT);
+    pass_on(client, interrupt);
     // A replica that was away may still have a removed slot, which must not spread. `replica sync` reports a failure.
     let _ = removal::repeat(client);
     let left_over = level(client, |_| true, interrupt);
@@ -121,8 +121,14 @@ pub fn clear_mirrors(
 
 /// Brings replicas up to date by their queues, within a time limit, and returns their state.
 pub fn finish(client: &Client, interrupt: &Interrupt) -> Option<SetState> {
-    within(client, interrupt, SETTLE_LIMIT, DRAIN_LIMIT);
+    pass_on(client, interrupt);
     state(client)
+}
+
+fn pass_on(client: &Client, interrupt: &Interrupt) {
+    client.ask_replicas(|set| set.settle(SETTLE_LIMIT));
+    client.ask_replicas(|set| set.leave_out_silent());
+    within(client, interrupt, Duration::ZERO, DRAIN_LIMIT);
 }
 
 fn state(client: &Client) -> Option<SetState> {

@@ -14,6 +14,7 @@ use tokio::task::JoinSet;
 use crate::base::error_kind::chain;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::replicas::Set;
 use crate::store::replicas::gather::gather;
 use crate::store::replicas::member::{Member, is_answer};
@@ -86,11 +87,29 @@ impl Set {
         (unproven, Some(usual))
     }
 
+    /// Excludes each replica that has missed writes and no longer answers, unless the quorum needs it. A listing would
+    /// wait minutes for it. Disks stay: they are filled next, and on a slow line the answer queues behind their data.
+    pub async fn leave_out_silent(&self) {
+        let Ok(key) = Key::new(ObjectKind::Config.prefix()) else { return };
+        for member in self.members.iter().filter(|one| !one.is_disk() && !one.queue.is_empty()) {
+            let is_needed = member.is_required() && self.reached() <= self.quorum();
+            let Some(store) = member.store().filter(|_| !is_needed) else { continue };
+            let limit = member.read_limit(0) / 2;
+            if tokio::time::timeout(limit, store.stat(&key)).await.is_err() {
+                member.exclude(no_answer(limit));
+            }
+        }
+    }
+
+    /// How many required replicas are not excluded.
+    fn reached(&self) -> usize {
+        self.required().filter(|member| member.store().is_some()).count()
+    }
+
     /// Waits for replicas that have not answered yet, until `count` required ones have.
     pub(super) async fn await_replicas(&self, count: usize) {
-        let reached = || self.required().filter(|member| member.store().is_some()).count();
         let is_awaited = |member: &Arc<Member>| member.is_awaited.load(Ordering::SeqCst);
-        while reached() < count && self.required().any(is_awaited) {
+        while self.reached() < count && self.required().any(is_awaited) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
@@ -101,6 +120,10 @@ pub fn nothing_there(name: &str) -> String {
     format!("there is no repository in it; mount it, or fill it with `lifeboat replica sync {name}`")
 }
 
+fn no_answer(limit: Duration) -> String {
+    format!("it has not answered within {} s", limit.as_secs())
+}
+
 /// Readmits a slow replica once it has shown that it holds the repository `usual`.
 async fn await_answer(member: Arc<Member>, store: Arc<dyn crate::store::Store>, token: Token, usual: String) {
     let limit = member.read_limit(0);
@@ -109,7 +132,7 @@ async fn await_answer(member: Arc<Member>, store: Arc<dyn crate::store::Store>, 
         Ok(Ok(body)) if (token.identity)(&body) == Some(usual) => member.include(store),
         Ok(Ok(_)) => member.exclude("it holds another repository".into()),
         Ok(Err(error)) => member.exclude(chain(&error)),
-        Err(_) => member.exclude(format!("it has not answered within {} s", limit.as_secs())),
+        Err(_) => member.exclude(no_answer(limit)),
     }
     member.is_awaited.store(false, Ordering::SeqCst);
 }

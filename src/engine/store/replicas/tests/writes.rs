@@ -59,6 +59,36 @@ fn a_replica_that_has_fallen_silent_is_waited_for_once() {
 }
 
 #[test]
+fn a_bucket_that_is_behind_and_silent_is_left_out_unless_the_quorum_needs_it() {
+    for (count, url, is_silent, is_behind, stays) in [
+        (3, "s3://bucket", true, true, false),
+        (3, "s3://bucket", false, true, true),
+        (3, "s3://bucket", true, false, true),
+        (2, "s3://bucket", true, true, true),
+        (3, "sftp://host/disk", true, true, true),
+    ] {
+        let (_, mut stores) = memories(count);
+        if is_silent {
+            slow_down(&mut stores[1], 600_000);
+        }
+        let mut replicas = opened(stores);
+        replicas[1].spec.url = url.into();
+        let client = Client::new(Arc::new(ReplicatedStore::new(replicas, quick(), None).unwrap())).unwrap();
+        let set = client.store().replicas().unwrap().set();
+        let member = &set.members()[1];
+        if is_behind {
+            set.missed(member, &key("packs/00/a"), Task::Put);
+        }
+        client.with_replicas(|set| set.leave_out_silent()).unwrap();
+        assert_eq!(member.store().is_some(), stays, "{count} {url} {is_silent} {is_behind}");
+        if !stays {
+            client.create(&key("packs/00/b"), body("x")).unwrap();
+            assert_eq!((member.queue.len(), set.state().replicas[1].state), (2, "down"));
+        }
+    }
+}
+
+#[test]
 fn a_write_without_its_quorum_is_not_acknowledged() {
     let (memories, mut stores) = memories(3);
     for n in [1, 2] {
