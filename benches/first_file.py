@@ -2,7 +2,6 @@
 
 import os
 import re
-import signal
 import statistics
 import subprocess
 import time
@@ -62,6 +61,6 @@ def measure(work: Path, lifeboat: Path, bucket: Bucket, rounds: int) -> None:
                     times.append(time.monotonic() - began)
                     cost = f"fetched {bucket.sent.total() / 1e6:.1f} MB, {dict(bucket.asked)}"
                 finally:
-                    child.send_signal(signal.SIGINT)
+                    child.terminate()
                     child.communicate()
         print(f"first file by {line.split()[0]}: {statistics.median(times):.2f} s, {cost}", flush=True)
