@@ -201,6 +201,21 @@ fn a_lost_pack_is_known_before_anything_is_written_and_a_new_copy_is_found() {
 }
 
 #[test]
+fn growth_asks_for_no_single_pack_of_contents() {
+    let (world, fake) = (usual(), Fake::new());
+    upload(&world, &fake);
+    let line = "growth latest@host1 --json";
+    let expected = ok(&world, line).stdout;
+    as_new_machine(&world);
+    for cache in ["cold", "warm"] {
+        let (run, log) = remotely(&world, &fake, line);
+        assert_eq!(run.stdout, expected, "{cache}");
+        let asked = log.iter().filter(|line| line.starts_with("HEAD pre/fix/packs/")).count();
+        assert_eq!((asked, reads(&log, "lookup")), (0, 0), "{cache}");
+    }
+}
+
+#[test]
 fn a_segment_that_lies_about_lengths_does_not_hide_the_true_one() {
     let world = usual();
     let repository = repository(&world);
