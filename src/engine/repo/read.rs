@@ -18,10 +18,12 @@ pub mod wear;
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use bytes::Bytes;
 
+use crate::base::budget::Budget;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::secret::Secret32;
@@ -45,8 +47,10 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::refetch::with_refetch;
 
-/// Maximum number of cached pack headers.
+/// Usual number of cached pack headers.
 const READERS_MAX: usize = 4096;
+/// The memory of one, with its place in the map.
+const READER_BYTES: usize = 160;
 
 /// A chunk or tree that cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -102,6 +106,7 @@ pub struct IndexedRepository {
     data_key: Secret32,
     meta_key: Secret32,
     readers: Mutex<HashMap<PackName, Arc<PackReader>>>,
+    readers_max: AtomicUsize,
     blocks: Mutex<BlockCache>,
     ahead: ReadAhead,
     /// The last pack that was damaged in one replica and intact in another.
@@ -138,6 +143,7 @@ impl IndexedRepository {
             data_key,
             meta_key,
             readers,
+            readers_max: AtomicUsize::new(READERS_MAX),
             blocks,
             ahead,
             rescued,
@@ -245,13 +251,24 @@ impl IndexedRepository {
         directory.map_err(|error| pack_error(pack.name, error))
     }
 
+    /// For a `read` that returns to many packs: each header costs a public-key operation, so it is kept if memory allows.
+    pub fn keeping_headers(&self, read: impl FnOnce()) {
+        self.readers_max.store(Budget::of_process().index_bytes() / READER_BYTES, Ordering::Relaxed);
+        read();
+        self.readers_max.store(READERS_MAX, Ordering::Relaxed);
+        let mut readers = self.readers.lock().unwrap_or_else(PoisonError::into_inner);
+        if readers.len() > READERS_MAX {
+            *readers = HashMap::new();
+        }
+    }
+
     fn knows_header(&self, pack: &PackName) -> bool {
         self.readers.lock().unwrap_or_else(PoisonError::into_inner).contains_key(pack)
     }
 
     fn keep_header(&self, pack: PackName, reader: &Arc<PackReader>) {
         let mut readers = self.readers.lock().unwrap_or_else(PoisonError::into_inner);
-        if readers.len() >= READERS_MAX {
+        if readers.len() >= self.readers_max.load(Ordering::Relaxed) {
             readers.clear();
         }
         readers.insert(pack, Arc::clone(reader));

@@ -158,9 +158,12 @@ impl<'a> Walk<'a> {
         self.monitor.event(Event::Total { files: snapshots.len() as u64, bytes: 0 });
         let (first, rest): (Vec<_>, Vec<_>) =
             snapshots.iter().partition(|one| newest.is_some_and(|ids| ids.contains(&one.id)));
-        self.read_all(&first);
-        self.current = newest.map(|_| self.seen.copy());
-        self.read_all(&rest);
+        // The newest snapshots have trees in most packs of the others.
+        self.survey.indexed.keeping_headers(|| {
+            self.read_all(&first);
+            self.current = newest.map(|_| self.seen.copy());
+            self.read_all(&rest);
+        });
         self.survey.indexed.release_blocks();
         let mut work = self.work();
         work.failure.take().map_or_else(|| Ok(std::mem::take(&mut work.needed)), Err)
