@@ -7,6 +7,7 @@ mod cache;
 pub mod cold;
 pub mod damage;
 pub mod extents;
+mod headers;
 mod mended;
 mod partial;
 pub mod presence;
@@ -16,14 +17,12 @@ mod spans;
 pub mod verified;
 pub mod wear;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use bytes::Bytes;
 
-use crate::base::budget::Budget;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::secret::Secret32;
@@ -41,16 +40,12 @@ use crate::repo::open::Repository;
 use crate::repo::read::ahead::ReadAhead;
 use crate::repo::read::cache::BlockCache;
 use crate::repo::read::damage::KnownDamage;
+use crate::repo::read::headers::HeaderCache;
 use crate::repo::read::mended::Mendings;
 use crate::repo::tree::{self, ChunkList, Entry, LeftOut, TreeError};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::refetch::with_refetch;
-
-/// Usual number of cached pack headers.
-const READERS_MAX: usize = 4096;
-/// The memory of one, with its place in the map.
-const READER_BYTES: usize = 160;
 
 /// A chunk or tree that cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -105,8 +100,7 @@ pub struct IndexedRepository {
     met: Mutex<BTreeSet<(PackName, u32)>>,
     data_key: Secret32,
     meta_key: Secret32,
-    readers: Mutex<HashMap<PackName, Arc<PackReader>>>,
-    readers_max: AtomicUsize,
+    headers: HeaderCache<PackReader>,
     blocks: Mutex<BlockCache>,
     ahead: ReadAhead,
     /// The last pack that was damaged in one replica and intact in another.
@@ -129,7 +123,7 @@ impl IndexedRepository {
     pub fn new(repository: Repository, index: Index, damage: KnownDamage) -> Self {
         let key = |kind| repository.keyring().chunk_key(kind);
         let (data_key, meta_key) = (key(ChunkKind::Data), key(ChunkKind::Meta));
-        let (readers, blocks) = (Mutex::default(), Mutex::default());
+        let (headers, blocks) = (HeaderCache::new(), Mutex::default());
         let (rescued, rescuing, salvaged) = (Mutex::default(), Mutex::default(), Mutex::default());
         let (ahead, searched) = (ReadAhead::default(), Mutex::default());
         Self {
@@ -142,8 +136,7 @@ impl IndexedRepository {
             mendings: Mendings::default(),
             data_key,
             meta_key,
-            readers,
-            readers_max: AtomicUsize::new(READERS_MAX),
+            headers,
             blocks,
             ahead,
             rescued,
@@ -234,13 +227,13 @@ impl IndexedRepository {
         kind: ChunkKind,
         sealed_len: u64,
     ) -> Result<Arc<PackReader>, ReadError> {
-        if let Some(reader) = self.readers.lock().unwrap_or_else(PoisonError::into_inner).get(pack) {
-            return Ok(Arc::clone(reader));
+        if let Some(reader) = self.headers.get(pack) {
+            return Ok(reader);
         }
         let reader = PackReader::open(self.identities(kind)?, sealed_len, |range| self.fetch(pack, range))
             .map_err(|error| pack_error(*pack, error))?;
         let reader = Arc::new(reader);
-        self.keep_header(*pack, &reader);
+        self.headers.insert(*pack, &reader);
         Ok(reader)
     }
 
@@ -251,27 +244,9 @@ impl IndexedRepository {
         directory.map_err(|error| pack_error(pack.name, error))
     }
 
-    /// For a `read` that returns to many packs: each header costs a public-key operation, so it is kept if memory allows.
+    /// For a `read` that returns to many packs.
     pub fn keeping_headers(&self, read: impl FnOnce()) {
-        self.readers_max.store(Budget::of_process().index_bytes() / READER_BYTES, Ordering::Relaxed);
-        read();
-        self.readers_max.store(READERS_MAX, Ordering::Relaxed);
-        let mut readers = self.readers.lock().unwrap_or_else(PoisonError::into_inner);
-        if readers.len() > READERS_MAX {
-            *readers = HashMap::new();
-        }
-    }
-
-    fn knows_header(&self, pack: &PackName) -> bool {
-        self.readers.lock().unwrap_or_else(PoisonError::into_inner).contains_key(pack)
-    }
-
-    fn keep_header(&self, pack: PackName, reader: &Arc<PackReader>) {
-        let mut readers = self.readers.lock().unwrap_or_else(PoisonError::into_inner);
-        if readers.len() >= self.readers_max.load(Ordering::Relaxed) {
-            readers.clear();
-        }
-        readers.insert(pack, Arc::clone(reader));
+        self.headers.enlarged(read);
     }
 
     /// The verified plaintext of one chunk, from any of its locations.
@@ -391,7 +366,7 @@ impl IndexedRepository {
     /// Keeps a pack from another replica, and discards cached data of the damaged copy.
     pub fn keep_rescued(&self, pack: PackName, body: Bytes) {
         *self.rescued.lock().unwrap_or_else(PoisonError::into_inner) = Some((pack, body));
-        self.readers.lock().unwrap_or_else(PoisonError::into_inner).remove(&pack);
+        self.headers.remove(&pack);
     }
 
     /// The block at `location`; its chunks are not verified yet.

@@ -110,7 +110,7 @@ impl IndexedRepository {
             return;
         }
         let places = ids.iter().filter_map(|id| Some(self.index().find(ChunkKind::Meta, id).ok()??.place));
-        let mut places: Vec<_> = places.filter(|place| !self.knows_header(&place.pack)).collect();
+        let mut places: Vec<_> = places.filter(|place| self.headers.get(&place.pack).is_none()).collect();
         places.sort_by_key(|place| (place.pack, place.block_offset));
         places.dedup_by_key(|place| place.pack);
         let mut room = Budget::of_process().ahead_bytes() as u64 / 2;
@@ -155,7 +155,7 @@ impl IndexedRepository {
 
     /// Fetches a pack's header and first range in one request; `None` if that fails or would not help.
     pub(super) fn read_first(&self, pack: &PackRow, plain: Range<u64>) -> Option<Result<Vec<u8>, ReadError>> {
-        if !self.is_distant() || self.knows_header(&pack.name) {
+        if !self.is_distant() || self.headers.get(&pack.name).is_some() {
             return None;
         }
         // Only an estimate: the header has the exact value.
@@ -174,7 +174,7 @@ impl IndexedRepository {
         let of_object = |range: Range<u64>| slice(&key, &object, range);
         let reader = PackReader::open(identities, pack.sealed_len, of_object).ok()?;
         let reader = Arc::new(reader);
-        self.keep_header(pack.name, &reader);
+        self.headers.insert(pack.name, &reader);
         let range = reader.sealed_range::<StoreError>(plain.clone()).ok()?;
         (range.end <= end).then(|| {
             object.truncate(range.end as usize);
@@ -241,6 +241,6 @@ impl IndexedRepository {
 
     pub(super) fn forget_cached(&self, pack: &PackName) {
         self.ahead.kept().packs.remove(pack);
-        self.readers.lock().unwrap_or_else(PoisonError::into_inner).remove(pack);
+        self.headers.remove(pack);
     }
 }

@@ -1,0 +1,88 @@
+//! Pack headers that have been decrypted, each at the cost of a public-key operation.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use crate::base::budget::Budget;
+use crate::base::ids::PackName;
+
+const USUAL_MAX: usize = 4096;
+/// The memory of one header, with its place in the map.
+const HEADER_BYTES: usize = 160;
+
+#[derive(Debug)]
+pub(super) struct HeaderCache<H>(Mutex<Kept<H>>);
+
+#[derive(Debug)]
+struct Kept<H> {
+    headers: HashMap<PackName, Arc<H>>,
+    max: usize,
+}
+
+impl<H> HeaderCache<H> {
+    pub(super) fn new() -> Self {
+        Self(Mutex::new(Kept { headers: HashMap::new(), max: USUAL_MAX }))
+    }
+
+    pub(super) fn get(&self, pack: &PackName) -> Option<Arc<H>> {
+        self.kept().headers.get(pack).cloned()
+    }
+
+    pub(super) fn insert(&self, pack: PackName, header: &Arc<H>) {
+        let mut kept = self.kept();
+        if kept.headers.len() >= kept.max {
+            kept.headers.clear();
+        }
+        kept.headers.insert(pack, Arc::clone(header));
+    }
+
+    pub(super) fn remove(&self, pack: &PackName) {
+        self.kept().headers.remove(pack);
+    }
+
+    /// Keeps as many headers as memory allows until `read` returns.
+    pub(super) fn enlarged(&self, read: impl FnOnce()) {
+        self.kept().max = Budget::of_process().index_bytes() / HEADER_BYTES;
+        read();
+        let mut kept = self.kept();
+        kept.max = USUAL_MAX;
+        if kept.headers.len() > USUAL_MAX {
+            kept.headers = HashMap::new();
+        }
+    }
+
+    fn kept(&self) -> MutexGuard<'_, Kept<H>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// How many headers have to be decrypted in two passes over `count` packs.
+    fn misses(cache: &HeaderCache<()>, count: u128) -> usize {
+        let packs = (0..count).chain(0..count).map(|number| PackName(number.to_le_bytes()));
+        packs
+            .filter(|pack| cache.get(pack).is_none().then(|| cache.insert(*pack, &Arc::new(()))).is_some())
+            .count()
+    }
+
+    #[test]
+    fn it_holds_many_packs_only_while_it_is_enlarged() {
+        let cache = HeaderCache::new();
+        cache.enlarged(|| assert_eq!(misses(&cache, 10_000), 10_000));
+        assert_eq!(cache.kept().headers.capacity(), 0);
+        assert_eq!(misses(&cache, 10_000), 20_000);
+        assert_eq!(misses(&HeaderCache::new(), 4000), 4000);
+    }
+
+    #[test]
+    fn it_stays_within_the_budget_while_it_is_enlarged() {
+        let cache = HeaderCache::new();
+        cache.enlarged(|| {
+            misses(&cache, 250_000);
+            assert!(cache.kept().headers.len() * HEADER_BYTES <= Budget::of_process().index_bytes());
+        });
+    }
+}
