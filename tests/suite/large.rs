@@ -216,6 +216,18 @@ fn growth_asks_for_no_single_pack_of_contents() {
 }
 
 #[test]
+fn a_search_locates_all_roots_first_so_that_they_are_fetched_together() {
+    let (world, fake) = (usual(), Fake::new());
+    fs::remove_dir_all(world.path("repo/lookup")).unwrap();
+    upload(&world, &fake);
+    let line = "find two --snapshot latest@host0 --snapshot latest@host1 --snapshot latest@host2";
+    let (run, log) = remotely(&world, &fake, line);
+    assert_eq!(run.stdout.lines().count(), 3, "{run:?}");
+    let first = log.iter().position(|line| line.starts_with("GET pre/fix/packs/")).unwrap();
+    assert_eq!((reads(&log[..first], "index"), reads(&log[first..], "index")), (3, 0), "{log:#?}");
+}
+
+#[test]
 fn a_segment_that_lies_about_lengths_does_not_hide_the_true_one() {
     let world = usual();
     let repository = repository(&world);

@@ -13,7 +13,7 @@ use crate::base::monitor::Event;
 use crate::browse::directory::Joint;
 use crate::browse::error::BrowseError;
 use crate::browse::path::SnapPath;
-use crate::browse::reading::{Reading, at, root_of};
+use crate::browse::reading::{Reading, at, first_roots, root_of};
 use crate::browse::walk::{Step, Unreadable, Visitor, walk};
 use crate::index::rows::filter_key;
 use crate::repo::snapshot::Snapshot;
@@ -51,8 +51,10 @@ pub fn growth(
     let mut count = Count { reading, trees, chunks, snapshot, is_chosen: false, growth };
     let end = all.iter().rposition(|snapshot| chosen.contains(&snapshot.id)).map_or(0, |last| last + 1);
     // A walk over the history needs most of the index, and would otherwise ask the store for each pack.
-    let (completed, _) =
-        beside(|| reading.repository.complete_index(), || reading.with_roots_ahead(&all[..end]).next());
+    let (completed, _) = beside(
+        || reading.repository.complete_index(),
+        || reading.repository.fetch_trees_ahead(&first_roots(&all[..end])),
+    );
     completed.map_err(|error| at(b"", error))?;
     for snapshot in reading.with_roots_ahead(&all[..end]) {
         (count.snapshot, count.is_chosen) = (snapshot.id.short(), chosen.contains(&snapshot.id));

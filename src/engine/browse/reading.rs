@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::base::ids::ChunkId;
+use crate::base::ids::{ChunkId, ChunkKind};
 use crate::base::monitor::{Interrupt, Monitor};
 use crate::browse::error::BrowseError;
 use crate::repo::read::{IndexedRepository, ReadError};
@@ -35,7 +35,10 @@ impl Reading<'_> {
     /// `snapshots` in order. The packs of their roots, which have their other new trees too, are fetched ahead.
     pub fn with_roots_ahead<'s>(&self, snapshots: &'s [Snapshot]) -> impl Iterator<Item = &'s Snapshot> {
         snapshots.chunks(ROOTS_AHEAD).flat_map(|some| {
-            let roots: Vec<ChunkId> = some.iter().filter_map(|one| one.root.read()?.ids.pop()).collect();
+            let roots = first_roots(some);
+            // A partial index has to learn their places first. The read that needs a root reports what is wrong with it.
+            let locate = |id| self.repository.locate(ChunkKind::Meta, id).map(drop);
+            let _ = roots.iter().take_while(|_| !self.interrupt.is_set()).try_for_each(locate);
             self.repository.fetch_trees_ahead(&roots);
             some
         })
@@ -67,4 +70,9 @@ pub fn root_of(snapshot: &Snapshot) -> Result<ChunkList, BrowseError> {
     let damaged =
         || SnapshotError::Damaged { id: snapshot.id.to_string(), what: "it has no root tree".into() };
     snapshot.root.read().ok_or_else(|| damaged().into())
+}
+
+/// The last chunk of the root of as many of `snapshots` as are fetched ahead together.
+pub(super) fn first_roots(snapshots: &[Snapshot]) -> Vec<ChunkId> {
+    snapshots.iter().take(ROOTS_AHEAD).filter_map(|one| one.root.read()?.ids.pop()).collect()
 }
