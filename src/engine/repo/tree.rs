@@ -166,8 +166,12 @@ pub fn encode_id(id: &ChunkId) -> String {
 }
 
 pub fn parse_id(text: &str) -> Option<ChunkId> {
-    let bytes = BASE64.decode(text).ok()?;
-    Some(ChunkId(bytes.try_into().ok()?))
+    decode_id(text.as_bytes())
+}
+
+fn decode_id(text: &[u8]) -> Option<ChunkId> {
+    let mut id = [0; 32];
+    (BASE64.decode_slice(text, &mut id) == Ok(32)).then_some(ChunkId(id))
 }
 
 /// For `skip_serializing_if`.
@@ -272,9 +276,7 @@ impl<'a> Glance<'a> {
     /// The chunk of a file that has just one, and no fault.
     pub fn only_chunk(self) -> Option<ChunkId> {
         let (before, text) = self.rest.strip_suffix(b"\"]}\n")?.split_last_chunk::<43>()?;
-        let mut id = [0; 32];
-        (before.ends_with(br#","chunks":[""#) && BASE64.decode_slice(text, &mut id) == Ok(32))
-            .then_some(ChunkId(id))
+        before.ends_with(br#","chunks":[""#).then(|| decode_id(text))?
     }
 }
 
@@ -301,8 +303,10 @@ pub fn decode_entry(text: &[u8], number: usize) -> Result<Entry, TreeError> {
     if text.len() > limits::TREE_LINE_MAX_BYTES {
         return Err(fail("it exceeds the length limit of lines"));
     }
+    // Given bytes, the parser would check each key and each value apart.
+    let text = std::str::from_utf8(text).map_err(|_| fail("it is not UTF-8"))?;
     let line: Line<'_> =
-        serde_json::from_slice(text).map_err(|source| TreeError::Syntax { line: number, source })?;
+        serde_json::from_str(text).map_err(|source| TreeError::Syntax { line: number, source })?;
     let name = bytes_of(line.name, line.name64).ok_or(fail("it has no name"))?;
     let target = match (line.target, line.target64) {
         (None, None) => None,
@@ -539,6 +543,21 @@ mod tests {
             encode_entry(&Entry { holes, ..entry(b"x") }, &mut tree).unwrap();
             assert!(decode_tree(&tree).is_err());
         }
+    }
+
+    #[test]
+    fn only_32_bytes_are_an_id() {
+        for len in 0..70 {
+            assert_eq!(parse_id(&BASE64.encode(vec![7; len])), (len == 32).then_some(ChunkId([7; 32])));
+        }
+    }
+
+    #[test]
+    fn a_line_that_is_not_text_is_refused() {
+        let mut tree = Vec::new();
+        encode_entry(&entry(b"x"), &mut tree).unwrap();
+        tree[br#"{"name":""#.len()] = 0xff;
+        assert_eq!(decode_tree(&tree).unwrap_err().to_string(), "line 1 of the tree: it is not UTF-8");
     }
 
     #[test]

@@ -185,7 +185,16 @@ impl Items {
 
     /// The path of an entry below the target, starting with `/`.
     pub fn path(&self, item: u32) -> Vec<u8> {
-        join(self.names(item))
+        let upwards = std::iter::successors(Some(item), |at| (*at != ROOT).then(|| self.get(*at).parent));
+        let names = upwards.filter(|at| *at != ROOT).map(|at| self.name(at));
+        // A restore asks for the path of every file, so this allocates only once.
+        let mut end: usize = names.clone().map(|name| 1 + name.len()).sum();
+        let mut path = vec![b'/'; end];
+        for name in names {
+            path[end - name.len()..end].copy_from_slice(name);
+            end -= 1 + name.len();
+        }
+        path
     }
 
     /// An entry's uncommon metadata, if it has any.
