@@ -155,7 +155,8 @@ pub fn plan(
     let (mut found, withheld) = walk_as_trusted(guards.trust, |withheld| {
         let (guarded, watch) = ((&marks, withheld), (monitor, interrupt));
         let walk = Walk::new(source, origin, options, guarded, past.as_ref(), root.clone(), watch)?;
-        Scouts::beside(|list| Listing::scout(source, list), options.workers, |scouts| walk.run(&scouts))
+        let read = |list: &_| Listing::scout(source, list);
+        Scouts::beside(read, options.workers, source.is_distant(), |scouts| walk.run(&scouts))
     })?;
     source.release_trees();
     found.idle_excludes.retain(|pattern| guards.typed_excludes.contains(pattern));

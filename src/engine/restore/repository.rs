@@ -49,6 +49,10 @@ impl Source for RepositorySource<'_> {
         self.repository.repository().id().to_string()
     }
 
+    fn is_distant(&self) -> bool {
+        self.repository.is_distant()
+    }
+
     fn tree(&self, list: &ChunkList) -> Result<Vec<Entry>, SourceError> {
         Ok(self.repository.read_tree(list)?)
     }

@@ -46,6 +46,8 @@ pub trait Source: Sync {
     fn state_dir(&self) -> Option<PathBuf> {
         None
     }
+    /// True if each request costs a round trip.
+    fn is_distant(&self) -> bool;
     /// The entries of the tree in `list`, sorted by name and checked.
     fn tree(&self, list: &ChunkList) -> Result<Vec<Entry>, SourceError>;
     /// Passes the entries of a directory to `take`, and returns the names that the backup left out.

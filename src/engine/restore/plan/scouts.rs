@@ -1,7 +1,9 @@
 //! Threads that read the next directories while the walk plans the current one.
 //!
-//! Decoding trees and looking up chunks is most of planning. Scouts only save time: whatever they fail to read, the
-//! walk reads itself, and it alone reports damage.
+//! Scouts only save time: whatever they fail to read, the walk reads itself, and it alone reports damage.
+//!
+//! They hide the round trips to a remote store. A local one gets none, because handing a directory to another
+//! thread costs more than decoding it.
 
 use std::sync::{Arc, Mutex, Weak};
 use std::thread;
@@ -60,10 +62,11 @@ impl<D: Send> Scouts<D> {
     pub fn beside<T>(
         read: impl Fn(&ChunkList) -> Option<D> + Sync,
         workers: usize,
+        is_distant: bool,
         walk: impl FnOnce(Self) -> T,
     ) -> T {
-        let count =
-            if Budget::of_process().is_tight() { 0 } else { parallel::workers(workers).min(SCOUTS_MAX) };
+        let is_worth_it = is_distant && !Budget::of_process().is_tight();
+        let count = if is_worth_it { parallel::workers(workers).min(SCOUTS_MAX) } else { 0 };
         let (tickets, queue) = unbounded::<Weak<Ticket<D>>>();
         thread::scope(|scope| {
             for _ in 0..count {

@@ -55,6 +55,25 @@ fn a_missing_pack_and_a_missing_chunk_lose_only_what_they_held() {
 }
 
 #[test]
+fn the_same_file_is_lost_whether_or_not_directories_are_read_ahead() {
+    let mut world = World::default();
+    let files: Vec<_> = (0..40u8).map(|n| world.file("f", &noise(1000, n))).collect();
+    let id = files[17].chunks.ids[0];
+    let dirs =
+        files.into_iter().enumerate().map(|(n, file)| world.dir(&format!("d{n}"), vec![file])).collect();
+    let origin = world.origin(dirs);
+    world.forget_chunk(&id);
+    for is_local in [true, false] {
+        world.is_local = is_local;
+        let place = Place::new();
+        assert_eq!(lost(&world.restore(&origin, &place.options).unwrap()), ["/d17/f"]);
+        for n in (0..40).filter(|n| *n != 17) {
+            assert_eq!(place.read(&format!("d{n}/f")), noise(1000, n));
+        }
+    }
+}
+
+#[test]
 fn a_chunk_swapped_for_another_is_never_written() {
     let mut world = World::default();
     let (one, two) = (world.file("one", &noise(1000, 1)), world.file("two", &noise(1000, 2)));

@@ -39,6 +39,8 @@ pub const TIME: Timestamp = Timestamp { seconds: 1_600_000_000, nanos: 123_456_7
 pub struct World {
     /// Restore as with `--untrusted`.
     pub is_untrusted: bool,
+    /// Plan without scouts.
+    pub is_local: bool,
     packs: Vec<Vec<u8>>,
     blocks_in_pack: usize,
     block: Vec<u8>,
@@ -262,6 +264,10 @@ fn pack_number(name: &PackName) -> usize {
 impl Source for World {
     fn repository_id(&self) -> String {
         "world".into()
+    }
+
+    fn is_distant(&self) -> bool {
+        !self.is_local
     }
 
     fn tree(&self, list: &ChunkList) -> Result<Vec<Entry>, SourceError> {
