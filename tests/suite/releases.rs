@@ -1,5 +1,6 @@
 //! What each release has stored (fixtures/releases) is read, continued and maintained as it is.
 
+mod fifth;
 mod fourth;
 
 use std::collections::BTreeSet;
