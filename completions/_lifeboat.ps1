@@ -2832,7 +2832,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;check' {
-            [CompletionResult]::new('--read-data-subset', '--read-data-subset', [CompletionResultType]::ParameterName, 'Read only a part of the packs: n/m, or a percentage chosen at random each time')
+            [CompletionResult]::new('--read-data-subset', '--read-data-subset', [CompletionResultType]::ParameterName, 'Read only a part of the packs: n/m, or at least a percentage of them and of their bytes, chosen at random')
             [CompletionResult]::new('--max-age', '--max-age', [CompletionResultType]::ParameterName, 'Read only packs that were last read longer ago than this, such as 30d, or never')
             [CompletionResult]::new('--max-time', '--max-time', [CompletionResultType]::ParameterName, 'Stop starting to read packs after this time, such as 1h; the next run continues with the others')
             [CompletionResult]::new('--shard', '--shard', [CompletionResultType]::ParameterName, 'Only read the i-th of n parts of the packs, counted from 1, and leave the rest to --merge')

@@ -2744,7 +2744,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;check'= {
-            cand --read-data-subset 'Read only a part of the packs: n/m, or a percentage chosen at random each time'
+            cand --read-data-subset 'Read only a part of the packs: n/m, or at least a percentage of them and of their bytes, chosen at random'
             cand --max-age 'Read only packs that were last read longer ago than this, such as 30d, or never'
             cand --max-time 'Stop starting to read packs after this time, such as 1h; the next run continues with the others'
             cand --shard 'Only read the i-th of n parts of the packs, counted from 1, and leave the rest to --merge'

@@ -2346,7 +2346,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s q -l quiet 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l read-data-subset -d 'Read only a part of the packs: n/m, or a percentage chosen at random each time' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l read-data-subset -d 'Read only a part of the packs: n/m, or at least a percentage of them and of their bytes, chosen at random' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l max-age -d 'Read only packs that were last read longer ago than this, such as 30d, or never' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l max-time -d 'Stop starting to read packs after this time, such as 1h; the next run continues with the others' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l shard -d 'Only read the i-th of n parts of the packs, counted from 1, and leave the rest to --merge' -r

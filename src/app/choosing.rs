@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::base::time::Clock as _;
+use crate::base::time::Timestamp;
 use crate::browse::choosing;
 use crate::browse::error::BrowseError;
 use crate::browse::path::SnapPath;
@@ -29,10 +30,11 @@ use crate::sys::clock::SystemClock;
 use crate::sys::file::absolute;
 use crate::sys::process;
 use crate::system::action::CommandLine;
-use crate::text::escape;
+use crate::text::{escape, format};
 
 /// Maximum number of older snapshots searched for a path that the selected snapshot lacks.
 const SEARCHED_MAX: usize = 50;
+const SERIES_LISTED_MAX: usize = 10;
 
 /// Options that limit which snapshots a name can mean; all given kinds must match.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -66,6 +68,10 @@ impl FilterArgs {
             dump: None,
             machine: None,
         }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.filter() == Filter::default()
     }
 
     /// The filter for resolving a name. Without `--host`, this machine is preferred over others that share
@@ -215,7 +221,8 @@ pub fn own_hosts(context: &Context) -> Result<Vec<String>, Failure> {
     Ok(hosts)
 }
 
-/// The named snapshots, oldest first; without names, all that `filter` matches. Reports unreadable ones.
+/// The named snapshots, oldest first; without names, all that `filter` matches. Reports unreadable ones, and the
+/// options that have left none.
 pub fn select(
     context: &Context,
     repository: &Repository,
@@ -232,6 +239,9 @@ pub fn select(
         if let Some(text) = describe_revoked(&revoked.collect::<Vec<_>>()) {
             context.output.note(&text);
         }
+        if let Some(text) = why_none(&typed.filter(), &snapshot_list.snapshots) {
+            context.output.note(&escape::text(&text));
+        }
         snapshot_list.snapshots.retain(|snapshot| filter.fits(snapshot));
         snapshot_list.unreadable.retain(|one| filter.fits_host(&one.host));
         return Ok(snapshot_list);
@@ -246,6 +256,34 @@ pub fn select(
     named.dedup_by_key(|snapshot| snapshot.id);
     snapshot_list.snapshots = named;
     Ok(snapshot_list)
+}
+
+/// Those of `options` that were given, each after a space, with the time that it was taken for.
+pub fn time_options(options: [(&str, Option<Timestamp>); 2]) -> String {
+    options
+        .into_iter()
+        .filter_map(|(name, time)| Some(format!(" {name} {}", format::rfc3339(time?))))
+        .collect()
+}
+
+/// Names the options of `filter` that have left none of `all`; `None` if some are left, or there were none.
+fn why_none(filter: &Filter, all: &[Snapshot]) -> Option<String> {
+    let leaves_none = |filter: &Filter| !all.iter().any(|snapshot| filter.fits(snapshot));
+    if all.is_empty() || !leaves_none(filter) {
+        return None;
+    }
+    let Filter { hosts, jobs, tags, paths, .. } = filter.clone();
+    let alone = [
+        Filter { hosts, ..Filter::default() },
+        Filter { jobs, ..Filter::default() },
+        Filter { tags, ..Filter::default() },
+        Filter { paths, ..Filter::default() },
+    ];
+    let options: String = alone.iter().filter(|one| leaves_none(one)).map(Filter::to_string).collect();
+    let options = if options.is_empty() { format!("{filter} together") } else { options };
+    let series: BTreeSet<String> = all.iter().map(choose::series).collect();
+    let there = Vec::from_iter(series.into_iter().take(SERIES_LISTED_MAX)).join("; ");
+    Some(format!("no snapshot matches{options}; there are snapshots of {there}"))
 }
 
 /// Prints any notes and warnings about the selection, and returns the snapshot.

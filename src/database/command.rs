@@ -70,7 +70,8 @@ impl Restore<'_> {
         let mut command = target.script("", &[]);
         (command.argv, command.user, command.stdin) = (words, target.run_as.clone(), self.entry(file));
         // `repeatable` carries the permission to replace, which the executor requires of this engine.
-        Ok(vec![Action { repeatable: target.replace, ..self.action(Task::Whole, title, &[], vec![command]) }])
+        let load = self.action(Task::Whole, title, &[], vec![command]);
+        Ok(vec![Action { repeatable: target.replace, overwrites: self.overwrite(None), ..load }])
     }
 }
 

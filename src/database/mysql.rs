@@ -13,6 +13,7 @@
 //! they replace; programs cannot be moved, so they are loaded last. Users and grants are in a separate file.
 //! The `mysql` database itself is not dumped, because it is incompatible with other server versions.
 
+mod account;
 mod catalogue;
 mod clients;
 pub mod compare;
@@ -24,6 +25,7 @@ mod filling;
 mod granting;
 pub mod hazards;
 pub mod load;
+mod needed_users;
 mod programs;
 mod rights;
 mod schema;
@@ -299,6 +301,9 @@ impl Source {
             );
         }
         if has_users {
+            let id = self.rows(client, needed_users::server_id_query(reach.is_mariadb()));
+            into.details
+                .extend(id.ok().map(|rows| (needed_users::SERVER_ID.to_owned(), rows.concat().concat())));
             self.users(&reach, sink).map_err(|error| {
                 let hint = "dumping users needs an account that may read them; `globals = false` leaves \
                     them out";

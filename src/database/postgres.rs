@@ -18,6 +18,7 @@
 pub mod daemon;
 pub mod driver;
 pub mod load;
+pub mod needed_roles;
 mod pooler;
 pub mod records;
 mod rights;

@@ -13,7 +13,8 @@ use crate::repo::snapshot::attachment::{AttachedFile, Attachment};
 use crate::repo::snapshot::engine::Engine;
 use crate::repo::wal::locate::Stop;
 use crate::system::action::task::{DumpTask, Task};
-use crate::system::action::{Action, CommandLine, Stage, Stdin};
+use crate::system::action::through::Origin;
+use crate::system::action::{Action, CommandLine, Overwrite, Stage, Stdin};
 use crate::system::container::inside::Inside;
 use crate::system::programs::PATH;
 use crate::system::script::script;
@@ -207,6 +208,18 @@ impl Restore<'_> {
             && address.iter().all(|(name, value)| self.attachment.details.get(*name) == value.as_ref())
     }
 
+    /// True if only some databases or tables of the dump were asked for. The server's other accounts are then left alone.
+    pub fn is_selection(&self) -> bool {
+        let Target { databases, rename, tables, .. } = self.target;
+        !databases.is_empty() || rename.is_some() || !tables.is_empty()
+    }
+
+    /// The dump's own server, whose id is in the detail `name`.
+    pub fn origin(&self, name: &str) -> Origin {
+        let is_assumed = !self.target.is_ours && (self.connects_as_job() || self.target.replace);
+        Origin { id: self.attachment.details.get(name).cloned(), is_assumed }
+    }
+
     /// Whether several connections share the rows of `file`.
     pub fn is_shared(&self, file: &AttachedFile) -> bool {
         self.target.jobs.map_or(file.bytes >= SHARED_MIN_BYTES, |jobs| jobs > 1)
@@ -215,7 +228,17 @@ impl Restore<'_> {
     /// The action that writes the dump to the file `path`.
     pub fn place(&self, path: &str, title: String, commands: Vec<CommandLine>) -> Action {
         let writes = self.target.chroot.is_none().then(|| path.to_owned());
-        Action { writes, ..self.action(Task::Whole, title, &[], commands) }
+        let inode = self.target.script(r#"echo "file $(stat -c %i -- "$1" 2> /dev/null)""#, &[path]);
+        Action {
+            writes,
+            overwrites: self.overwrite(Some(inode)),
+            ..self.action(Task::Whole, title, &[], commands)
+        }
+    }
+
+    /// For the action that replaces live data, if the restore may.
+    pub fn overwrite(&self, generation: Option<CommandLine>) -> Option<Overwrite> {
+        self.target.replace.then_some(Overwrite { generation })
     }
 
     /// What the manifest says of the dump's `database`.

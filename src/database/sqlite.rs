@@ -11,6 +11,7 @@
 pub mod load;
 
 pub mod busy;
+pub mod integrity;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;

@@ -5,6 +5,7 @@ use std::slice;
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::drill::error::DrillError;
 use crate::drill::project;
+use crate::drill::project::databases::Databases;
 use crate::plan::artefact::Plan;
 use crate::plan::build;
 use crate::plan::error::PlanError;
@@ -29,6 +30,8 @@ pub struct Prepared {
     pub rehearsal: Rehearsal,
     /// `None` if nothing can be restored on this machine.
     pub plan: Option<Plan>,
+    /// Those of the snapshot's compose project.
+    pub(super) databases: Option<Databases>,
 }
 
 impl Prepared {
@@ -75,10 +78,14 @@ pub fn of_snapshot(
             rehearsal.leave_out(&dump.name, "loading it here needs root", Problem::Other);
         }
     }
-    if sample.is_none()
-        && let Some(record) = rescue::project::read(context, snapshot, &mut rehearsal)?
-    {
-        project::add(context, &mut file, &record, snapshot, &mut rehearsal);
+    let mut databases = None;
+    if sample.is_some() {
+        for one in snapshot.attachments.iter().filter(|one| one.kind == KIND_PROJECT) {
+            rehearsal
+                .skip(format!("the project {} and its databases", one.name), "a sample starts no service");
+        }
+    } else if let Some(record) = rescue::project::read(context, snapshot, &mut rehearsal)? {
+        databases = Some(project::add(context, &mut file, &record, snapshot, &mut rehearsal));
     }
     let plan = match context.plan_possible(file, slice::from_mut(&mut rehearsal)) {
         Ok(plan) => plan,
@@ -89,7 +96,7 @@ pub fn of_snapshot(
             None
         }
     };
-    Ok(Prepared { rehearsal, plan })
+    Ok(Prepared { rehearsal, plan, databases })
 }
 
 /// Records the sources and attachments that the backup failed to store, which no comparison would notice.
@@ -132,7 +139,7 @@ pub fn of_plan(
             }
         }
     }
-    Ok(Prepared { rehearsal, plan: Some(plan) })
+    Ok(Prepared { rehearsal, plan: Some(plan), databases: None })
 }
 
 /// The drill's sample, enlarged for a small snapshot to about `SAMPLE_MIN_FILES` files.

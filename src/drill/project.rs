@@ -4,56 +4,60 @@
 //! which have the settings and extensions of the original. If the files are of one instant, the services start on those
 //! first, as in a rescue, and the dumps are tried afterwards.
 
+pub mod databases;
 mod isolated;
 
 use std::path::PathBuf;
 
 use crate::base::hex;
+use crate::drill::project::databases::{Databases, component_of};
 use crate::drill::project::isolated::Sandbox;
 use crate::plan::file::model::{Component, OnFailure, PlanFile};
 use crate::plan::files::below;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::dumps_in_instant;
 use crate::rescue::context::Context;
-use crate::rescue::project::steps::{Steps, words};
+use crate::rescue::project::steps::{EXAMINE, Steps, words};
 use crate::rescue::project::{attached, kind_in, note_orphans};
-use crate::rescue::record::{Rehearsal, Verdict};
+use crate::rescue::record::{Finding, Rehearsal, Verdict};
 use crate::sys::process;
+use crate::system::action::CommandLine;
+use crate::system::action::task::STATUSES;
 use crate::system::container::inside::Inside;
 use crate::system::container::record::{KIND, RESOLVED_NAME, Record, Top};
 use crate::system::container::{Runtime, release};
 use crate::system::model::containers::Container;
 
 const CONTAINERS: &str = "containers";
-const SERVERS: &str = "servers";
-const DATABASES: &str = "databases";
-const EXAMINE: &str = include_str!("project/examine.sh");
+const STOPPED: &str = "stopped";
+const START: &str = "start";
+const EXAMINE_INSIDE: &str = include_str!("project/examine.sh");
+const EXAMINE_OUTSIDE: &str = include_str!("project/examine_outside.sh");
 
-/// Adds the start of `record`, the project of `snapshot`, to the drill's `file`.
+/// Adds the start of `record`, the project of `snapshot`, to the drill's `file`. Returns what judges its databases.
 pub fn add(
     context: &Context<'_>,
     file: &mut PlanFile,
     record: &Record,
     snapshot: &Snapshot,
     rehearsal: &mut Rehearsal,
-) {
-    let (runtime, program) = match tools(record) {
-        Ok(found) => found,
-        Err(why) => {
-            return rehearsal.find(
-                Verdict::Partial,
-                KIND,
-                &record.name,
-                format!("it was not started: {why}"),
-            );
-        }
-    };
-    note_orphans(record, rehearsal);
+) -> Databases {
     let root = file.target.root.clone().unwrap_or_default();
-    let name = format!("lifeboat-{}", hex::encode(&blake3::hash(root.as_bytes()).as_bytes()[..8]));
-    let (stem, own) = (format!("{name}-"), format!("{root}/.lifeboat-project"));
     let mut record = record.clone();
     record.containers.dedup_by(|later, earlier| later.service() == earlier.service());
+    let databases = Databases::of(&record, snapshot, &root);
+    let (runtime, program) = match tools(&record) {
+        Ok(found) => found,
+        Err(why) => {
+            let finding =
+                Finding::new(Verdict::Partial, KIND, &record.name, format!("it was not started: {why}"));
+            rehearsal.add(finding.not_checked(true));
+            return databases;
+        }
+    };
+    note_orphans(&record, rehearsal);
+    let name = format!("lifeboat-{}", hex::encode(&blake3::hash(root.as_bytes()).as_bytes()[..8]));
+    let (stem, own) = (format!("{name}-"), format!("{root}/.lifeboat-project"));
     // Variables that no service has, as those of secrets, come from the restored `.env`.
     let directory = record.directory.as_ref().map(|path| record.real_paths.get(path).unwrap_or(path));
     let directory = directory.map_or_else(|| own.clone().into(), |path| below(&root, path));
@@ -68,13 +72,15 @@ pub fn add(
     let steps = Steps::new(&record, runtime, Some([program, options].concat()), &stem, false);
     let copy = ProjectCopy { context, snapshot, record: &record, runtime, steps, root: &root, own: &own };
     let loads = copy.direct_loads(file);
-    let is_load = |name: &&String| loads.first.contains(name) || loads.late.contains(name);
+    let is_load = |name: &&String| loads.iter().any(|load| load.component == **name);
     let before = file.component.keys().filter(|name| !is_load(name)).cloned().collect();
-    let added = [(CONTAINERS, copy.creating(before, rehearsal))].into_iter().chain(copy.starting(loads));
+    let added =
+        [(CONTAINERS.into(), copy.creating(before, rehearsal))].into_iter().chain(copy.starting(&loads));
     for (name, component) in added {
         let (snapshot, on_failure) = (Some(snapshot.id.to_string()), Some(OnFailure::Continue));
-        file.component.insert(name.into(), Component { snapshot, on_failure, ..component });
+        file.component.insert(name, Component { snapshot, on_failure, ..component });
     }
+    databases
 }
 
 /// The runtime and the compose that start the copy, or why there are none.
@@ -87,22 +93,18 @@ fn tools(record: &Record) -> Result<(Runtime, Vec<String>), String> {
     Ok((runtime, runtime.compose().ok_or("compose is not installed")?))
 }
 
-/// Whether the variable `name` is one that the usual images of database servers take.
-fn is_of_server(name: &str) -> bool {
-    name == "PGDATA"
-        || name.starts_with("POSTGRES_")
-        || name.starts_with('M') && (name.contains("ROOT_PASSWORD") || name.contains("ALLOW_EMPTY"))
+/// The load of a dump into one of the copy's servers.
+struct Load<'r> {
+    component: String,
+    container: &'r Container,
+    engine: &'static str,
+    /// True if it waits for the services, which start on the server's files. Otherwise they wait for it.
+    is_late: bool,
 }
 
-/// The loads that go into the copy's servers.
-#[derive(Default)]
-struct Loads<'r> {
-    /// Each server's container and engine, and whether its load is late.
-    servers: Vec<(&'r Container, &'static str, bool)>,
-    /// The components that the services wait for.
-    first: Vec<String>,
-    /// Those that wait for the services.
-    late: Vec<String>,
+/// The name of the component that starts the server in `container` for a load.
+fn server_component(container: &Container) -> String {
+    format!("serve-{}", container.service())
 }
 
 /// The copy of a project in a sandbox.
@@ -156,56 +158,62 @@ impl<'a> ProjectCopy<'a> {
         create
     }
 
-    /// The steps that start the copy around its `loads`, and then have its databases read.
-    fn starting(&self, Loads { servers, first, .. }: Loads<'_>) -> Vec<(&'static str, Component)> {
-        let Self { context, snapshot, record, ref steps, root, .. } = *self;
-        let serving = |is_late: bool| {
-            let own = servers.iter().filter(move |(.., late)| *late == is_late);
-            own.map(|(container, engine, _)| steps.serving(container, engine))
+    /// The steps that start the copy around its `loads`, and then have its databases read. No database waits for another
+    /// one, or for a service, to succeed.
+    fn starting(&self, loads: &[Load<'_>]) -> Vec<(String, Component)> {
+        let Self { record, ref steps, .. } = *self;
+        let first = || loads.iter().filter(|load| !load.is_late);
+        let needs = words([CONTAINERS]).into_iter().chain(first().map(|load| load.component.clone()));
+        let title = format!("start the services of {}, isolated", record.name);
+        let mut added =
+            vec![(KIND.to_owned(), steps.component(START, title, steps.starting(), needs.collect()))];
+        let after = |mut component: Component, ids: Vec<String>| {
+            component.action.iter_mut().for_each(|action| action.after.clone_from(&ids));
+            component
         };
-        let mut added = Vec::new();
-        if !first.is_empty() {
-            let title = format!("start the database servers of {}", record.name);
+        // A server starts on a damaged table, and says so only when that is read. An intact dump proves nothing about the
+        // files, for the original may have answered from memory.
+        let has_files = |one: &&Container| {
+            record.written_by(one).next().is_some() && first().all(|load| load.container.name != one.name)
+        };
+        let mut earlier = vec![format!("{KIND}/{START}")];
+        for container in record.containers.iter().filter(has_files) {
+            let title = format!("read the databases of {}", container.service());
+            let read = steps.component(EXAMINE, title, vec![self.examining(container)], words([CONTAINERS]));
+            added.push((component_of(container), after(read, earlier[..1].into())));
+            earlier.push(format!("{}/{EXAMINE}", component_of(container)));
+        }
+        if loads.iter().any(|load| load.is_late) {
+            let others = record
+                .containers
+                .iter()
+                .filter(|one| loads.iter().all(|load| load.container.name != one.name));
+            let calls = others.map(|one| steps.call(["kill_if_running", &steps.name_of(one)])).collect();
+            let title = format!("stop the services of {}, to load its dumps", record.name);
             added.push((
-                SERVERS,
-                steps.component("start", title, serving(false).collect(), words([CONTAINERS])),
+                STOPPED.into(),
+                after(steps.component("stop", title, calls, words([CONTAINERS])), earlier),
             ));
         }
-        let title = format!("start the services of {}, isolated", record.name);
-        added.push((
-            KIND,
-            steps.component("start", title, steps.starting(), [words([CONTAINERS]), first].concat()),
-        ));
-        let others =
-            || record.containers.iter().filter(|one| servers.iter().all(|(own, ..)| own.name != one.name));
-        // A server starts on a damaged table, and says so only when that is read. A sound dump proves nothing about the
-        // files, for the original may have answered from memory.
-        let is_loaded =
-            |one: &Container| servers.iter().any(|(own, _, is_late)| own.name == one.name && !is_late);
-        let may_serve =
-            |one: &&Container| !is_loaded(one) && one.environment.keys().any(|name| is_of_server(name));
-        let mut calls: Vec<_> = record
-            .wanted()
-            .filter(may_serve)
-            .map(|one| steps.call(["examine", &steps.name_of(one), EXAMINE]))
-            .collect();
-        calls.extend(others().map(|one| steps.call(["kill_if_running", &steps.name_of(one)])));
-        let places = record.own_data().into_iter().filter(|path| kind_in(context, snapshot, path).is_some());
-        let places: Vec<String> = places.map(|path| below(root, path).display().to_string()).collect();
-        calls.extend(
-            (!places.is_empty()).then(|| steps.call([words(["examine_sqlite", root]), places].concat())),
-        );
-        calls.extend(serving(true));
-        let title = format!("read the databases of {}", record.name);
-        added.push((DATABASES, steps.component("read", title, calls, words([KIND]))));
+        for Load { container, engine, is_late, .. } in loads {
+            let title = format!("start the database server of {}", container.service());
+            let needs = words([if *is_late { STOPPED } else { CONTAINERS }]);
+            let start = steps.component(START, title, vec![steps.serving(container, engine)], needs);
+            added.push((server_component(container), start));
+        }
         added
     }
 
+    fn examining(&self, container: &Container) -> CommandLine {
+        let (script, name) = ([STATUSES, EXAMINE_OUTSIDE].concat(), self.steps.name_of(container));
+        let call = ["sh", "-c", &script, "sh", self.runtime.program(), &name, EXAMINE_INSIDE];
+        CommandLine { unconfined: true, ..CommandLine::new(call) }
+    }
+
     /// Directs the dumps of the project's containers into the copy.
-    fn direct_loads(&self, file: &mut PlanFile) -> Loads<'a> {
+    fn direct_loads(&self, file: &mut PlanFile) -> Vec<Load<'a>> {
         let Self { snapshot, record, runtime, ref steps, .. } = *self;
-        let (instant, mut loads) =
-            (dumps_in_instant(&snapshot.attachments).unwrap_or_default(), Loads::default());
+        let (instant, mut loads) = (dumps_in_instant(&snapshot.attachments).unwrap_or_default(), Vec::new());
         for (name, load) in &mut file.component {
             let mut dumps = snapshot.attachments.iter().filter(|dump| load.only.contains(&dump.name));
             let Some((dump, engine)) = dumps.find_map(|dump| Some((dump, dump.engine()?))) else { continue };
@@ -227,9 +235,8 @@ impl<'a> ProjectCopy<'a> {
                 continue;
             }
             (load.container, load.method) = (inside, Some("replace".into()));
-            load.needs.push(if is_late { DATABASES } else { SERVERS }.into());
-            loads.servers.push((container, engine.name(), is_late));
-            if is_late { &mut loads.late } else { &mut loads.first }.push(name.clone());
+            load.needs.push(server_component(container));
+            loads.push(Load { component: name.clone(), container, engine: engine.name(), is_late });
         }
         loads
     }

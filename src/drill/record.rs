@@ -67,6 +67,7 @@ impl Drill {
 #[cfg(test)]
 pub mod tests {
     use super::*;
+    use crate::base::check::{CheckRecord, CheckResult};
     use crate::rescue::record::Counts;
 
     pub fn drill(rehearsals: Vec<Rehearsal>) -> Drill {
@@ -86,6 +87,30 @@ pub mod tests {
         let of = |compared| drill(vec![Rehearsal { compared, ..Rehearsal::default() }]).result;
         assert_eq!(of(Counts { entries: 3, ..Counts::default() }), Verdict::Partial);
         assert_eq!(of(Counts { files: 1, ..Counts::default() }), Verdict::Passed);
+    }
+
+    #[test]
+    fn a_check_that_did_not_run_is_never_listed_as_passed() {
+        let compared = Counts { files: 1, ..Counts::default() };
+        let mut one = Rehearsal { compared, rto_wanted_seconds: Some(8), ..Rehearsal::default() };
+        let results = |one: &Rehearsal| {
+            let drill = drill(vec![one.clone()]);
+            let stored: Drill = serde_json::from_value(serde_json::to_value(&drill).unwrap()).unwrap();
+            assert_eq!(stored.rehearsals[0].results(), drill.rehearsals[0].results);
+            let words =
+                drill.rehearsals[0].results.iter().map(|it| format!("{} {}", it.subject, it.result.word()));
+            (drill.result, Vec::from_iter(words).join(", "))
+        };
+        one.record(CheckRecord::optional("a", CheckResult::Passed));
+        one.skip("redis", "it only had to start");
+        assert_eq!(
+            results(&one),
+            (Verdict::Passed, "a passed, recovery time passed, redis not checked".into())
+        );
+        one.record(CheckRecord::required("b", CheckResult::not_checked("no server")));
+        one.record(CheckRecord::optional("c", CheckResult::failed("torn")));
+        let expected = "a passed, b not checked, c failed, redis not checked, recovery time not checked";
+        assert_eq!(results(&one), (Verdict::Partial, expected.into()));
     }
 
     #[test]

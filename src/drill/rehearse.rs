@@ -6,10 +6,11 @@ use std::time::Instant;
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::drill::error::DrillError;
 use crate::drill::prepare::Prepared;
+use crate::drill::project::databases::Databases;
 use crate::plan::apply::commands::RUN_VARIABLE;
 use crate::plan::apply::context::Options;
 use crate::plan::apply::record::{RunRecord, StepRecord};
-use crate::plan::artefact::{Plan, Work};
+use crate::plan::artefact::{Plan, Step, Work};
 use crate::rescue::context::Context;
 use crate::rescue::error::RescueError;
 use crate::rescue::judge::{NEVER_COMPARED, age, applied, examine, judge};
@@ -18,16 +19,17 @@ use crate::sys::process;
 
 /// Runs the rehearsal; an error ends the whole drill. Also returns whether all its processes have ended.
 pub fn execute(context: &Context<'_>, prepared: Prepared) -> Result<(Rehearsal, bool), DrillError> {
-    let Prepared { mut rehearsal, plan } = prepared;
+    let Prepared { mut rehearsal, plan, mut databases } = prepared;
     rehearsal.rpo_seconds = age(&rehearsal, context.clock.now());
-    let mut has_ended = true;
+    let (mut has_ended, mut finished) = (true, None);
     if let Some(plan) = &plan {
         rehearsal.target = plan.content.target.root.clone();
-        match run(context, plan, &mut rehearsal) {
+        match run(context, plan, databases.as_mut(), &mut rehearsal) {
             Ok(record) => {
                 let mark = format!("{RUN_VARIABLE}={}", record.run);
                 has_ended = process::with_variables(&[mark]).is_empty();
                 judge(plan, &record, &mut rehearsal);
+                finished = Some(record);
             }
             Err(error) if context.interrupt.is_set() => return Err(error.into()),
             Err(error) => {
@@ -41,12 +43,18 @@ pub fn execute(context: &Context<'_>, prepared: Prepared) -> Result<(Rehearsal, 
             }
         }
     }
+    databases.iter().for_each(|databases| databases.judge(finished.as_ref(), &mut rehearsal));
     rehearsal.not_compared.push(NEVER_COMPARED.into());
     Ok((rehearsal, has_ended))
 }
 
-/// Applies the plan in two sessions, comparing the restored files in between.
-fn run(context: &Context<'_>, plan: &Plan, rehearsal: &mut Rehearsal) -> Result<RunRecord, RescueError> {
+/// Applies the plan in two sessions. In between, it compares the restored files and checks the `databases` among them.
+fn run(
+    context: &Context<'_>,
+    plan: &Plan,
+    databases: Option<&mut Databases>,
+    rehearsal: &mut Rehearsal,
+) -> Result<RunRecord, RescueError> {
     let steps = &plan.content.steps;
     let last = steps.iter().rposition(|step| matches!(step.work, Work::Files(_)));
     let mut options = Options { keep_sandbox: true, ..Options::default() };
@@ -62,6 +70,12 @@ fn run(context: &Context<'_>, plan: &Plan, rehearsal: &mut Rehearsal) -> Result<
                 // The failure is already recorded. Treat the step as done so that its dependants are tested.
                 options.assume_done.push(step.id.clone());
             }
+        }
+        if let Some(databases) = databases {
+            databases.check_files(context.interrupt, rehearsal);
+            let is_needless =
+                |step: &&Step| databases.needless_components().any(|name| *name == step.component);
+            options.assume_done.extend(steps.iter().filter(is_needless).map(|step| step.id.clone()));
         }
         rehearsal.compare_seconds = begun.elapsed().as_secs_f64();
         options.until = None;

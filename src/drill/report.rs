@@ -1,20 +1,23 @@
 //! The human-readable report of a drill, stating what was proved and what was not. `text::report` defines the
 //! layout. There is also a JUnit form, for tools that display test results.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use crate::base::check::{CheckRecord, CheckResult};
 use crate::base::time::Timestamp;
 use crate::drill::controls::CONTROLS;
 use crate::drill::record::Drill;
 use crate::rescue::disks::HARDWARE;
-use crate::rescue::record::{Rehearsal, Verdict};
+use crate::rescue::record::{Finding, Rehearsal, Verdict};
 use crate::text::figure::{self, Card, Gauge, Tone};
 use crate::text::format::{self, count, counted};
 use crate::text::html::escape;
 use crate::text::report::{Body, Report};
 
 const CONSOLE_LINES: usize = 15;
+/// Maximum number of intact databases that a summary names.
+const INTACT_NAMED_MAX: usize = 8;
 
 fn date(time: Timestamp) -> String {
     format::utc(time).chars().take(10).collect()
@@ -39,6 +42,9 @@ pub fn summary(drill: &Drill) -> String {
         0 => format!("{jobs} restored, and everything compared matches"),
         _ if all.iter().flat_map(|one| &one.findings).all(|one| one.check == HARDWARE) => {
             format!("{jobs} restored, but on this hardware the machine is NOT what it was")
+        }
+        _ if is_only_unchecked(drill) => {
+            format!("NOT everything was restored and checked, but nothing has failed: {}", short.join(", "))
         }
         count => format!("NOT everything was restored: {count} of {jobs} failed: {}", short.join(", ")),
     };
@@ -77,13 +83,45 @@ pub fn summary(drill: &Drill) -> String {
         things if things.is_empty() => things,
         things => format!(" Not compared: {things}."),
     };
+    let (intact, unchecked) = (intact(all), not_checked(all));
     format!(
-        "{back}.{kept}{points}{started} Compared: {}, {}, {}{rows}. The oldest data is {} old.{unseen}",
+        "{back}.{kept}{points}{started} Compared: {}, {}, {}{rows}.{intact} The oldest data is {} old.{unchecked}{unseen}",
         counted(sum(|one| one.compared.files), "file", "files"),
         format::size(sum(|one| one.compared.bytes)),
         counted(sum(|one| one.compared.databases), "database dump", "database dumps"),
         format::seconds(oldest as f64),
     )
+}
+
+/// True for a drill that is partial only because some checks could not run.
+fn is_only_unchecked(drill: &Drill) -> bool {
+    let is_no_failure = |finding: &Finding| finding.verdict < Verdict::Partial || finding.is_not_checked;
+    !drill.is_rescue && drill.rehearsals.iter().flat_map(|one| &one.findings).all(is_no_failure)
+}
+
+/// A sentence with the databases whose own files were found intact; empty if there are none.
+fn intact(all: &[Rehearsal]) -> String {
+    let mut names: Vec<String> = all.iter().flat_map(|one| one.intact.clone()).collect();
+    if names.len() > INTACT_NAMED_MAX {
+        let more = names.split_off(INTACT_NAMED_MAX).len();
+        names.push(format!("and {more} more"));
+    }
+    if names.is_empty() { String::new() } else { format!(" Read and found intact: {}.", names.join(", ")) }
+}
+
+/// A sentence with the checks that did not run and are no findings; empty if there are none.
+fn not_checked(all: &[Rehearsal]) -> String {
+    let mut by_reason: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for check in all.iter().flat_map(Rehearsal::results).filter(|check| !check.is_required) {
+        if let CheckResult::NotChecked { why } = check.result {
+            by_reason.entry(why).or_default().insert(check.subject);
+        }
+    }
+    let part = |(why, subjects): (String, BTreeSet<String>)| {
+        format!("{}: {why}", Vec::from_iter(subjects).join(", "))
+    };
+    let parts: Vec<String> = by_reason.into_iter().map(part).collect();
+    if parts.is_empty() { String::new() } else { format!(" Not checked: {}.", parts.join("; ")) }
 }
 
 /// Everything that was not compared, deduplicated and with long pattern lists abbreviated.
@@ -157,6 +195,7 @@ pub fn report(drill: &Drill, signature: &str) -> Report {
     let rows = drill.rehearsals.iter().map(times).collect();
     report.add("Times", Body::Records { titles, rows });
     findings(drill, &mut report);
+    checks(drill, &mut report);
     drill.rehearsals.iter().for_each(|one| boot(one, &mut report));
     let lines = drill
         .rehearsals
@@ -171,6 +210,19 @@ pub fn report(drill: &Drill, signature: &str) -> Report {
     report.add("Clean-up", Body::Lines(gone));
     controls(drill, &mut report);
     report
+}
+
+/// The result of every check. The findings have the reasons of those that matter.
+fn checks(drill: &Drill, report: &mut Report) {
+    let mut rows = Vec::new();
+    for one in &drill.rehearsals {
+        let row = |check: CheckRecord| {
+            let why = check.result.why().filter(|_| !check.prevents_success()).unwrap_or_default().to_owned();
+            vec![check.result.word().to_owned(), one.name.clone(), check.subject, why]
+        };
+        rows.extend(one.results().into_iter().map(row));
+    }
+    report.add("Checks", Body::Records { titles: vec!["RESULT", "WHERE", "CHECK", "WHY"], rows });
 }
 
 /// How the machine of `one` has started, if it was.
@@ -231,6 +283,7 @@ fn at_a_glance(drill: &Drill, report: &mut Report) {
         {
             "Restored, but not cleaned up"
         }
+        Verdict::Partial if is_only_unchecked(drill) => "Not everything was checked",
         Verdict::Partial => "Not everything was restored",
         Verdict::Damage => "Data did not come back as it was",
     };
@@ -315,7 +368,7 @@ fn findings(drill: &Drill, report: &mut Report) {
     for one in &drill.rehearsals {
         rows.extend(one.findings.iter().map(|finding| {
             let (what, why) = (finding.what.clone(), finding.why.clone());
-            let word = finding.verdict.word().to_owned();
+            let word = if finding.is_not_checked { "not checked" } else { finding.verdict.word() }.to_owned();
             vec![word, one.name.clone(), what, why, finding.owner.clone(), date(finding.due)]
         }));
     }
@@ -339,7 +392,10 @@ pub fn junit(drill: &Drill) -> String {
     for one in &drill.rehearsals {
         let judged: Vec<(&str, Verdict)> = one.judged().collect();
         let failed = judged.iter().filter(|(_, verdict)| *verdict != Verdict::Passed).count();
-        let (name, tests) = (escape(&one.name), judged.len());
+        // A check that is required and has not run is a failure, so that the pipeline shows why it is red.
+        let mut skipped = one.results();
+        skipped.retain(|check| check.is_not_checked() && !check.is_required);
+        let (name, tests) = (escape(&one.name), judged.len() + skipped.len());
         let time = format::utc(drill.started);
         // Writing to a string cannot fail; the same applies below.
         let _ = writeln!(
@@ -361,8 +417,15 @@ pub fn junit(drill: &Drill) -> String {
             let details = escape(&lines.join("\n"));
             let _ = writeln!(text, "><failure message=\"{}\">{details}</failure></testcase>", verdict.word());
         }
-        let skipped = escape(&one.not_compared.join("\n"));
-        let _ = writeln!(text, "<system-out>not compared:\n{skipped}</system-out>\n</testsuite>");
+        for CheckRecord { subject, result, .. } in &skipped {
+            let (subject, why) = (escape(subject), escape(result.why().unwrap_or_default()));
+            let _ = writeln!(
+                text,
+                "<testcase classname=\"{name}\" name=\"{subject}\"><skipped message=\"{why}\"/></testcase>"
+            );
+        }
+        let unseen = escape(&one.not_compared.join("\n"));
+        let _ = writeln!(text, "<system-out>not compared:\n{unseen}</system-out>\n</testsuite>");
     }
     text.push_str("</testsuites>\n");
     text

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::base::check::CheckRecord;
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
 use crate::health::acknowledged::Acknowledged;
@@ -64,6 +65,7 @@ pub struct Knowledge {
     pub wear: Vec<WearNote>,
     /// Notifications that have not been delivered yet.
     pub undelivered: u64,
+    pub not_checked: Vec<CheckRecord>,
     /// Problems found elsewhere, such as unfinished runs.
     pub others: Vec<Problem>,
     pub reported: Vec<Reported>,
@@ -342,6 +344,7 @@ impl Health {
             expected,
             problems: Vec::new(),
             undelivered: knowledge.undelivered,
+            not_checked: knowledge.not_checked.clone(),
         };
         health.problems = health.find_problems(knowledge);
         health

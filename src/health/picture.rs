@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::check::CheckRecord;
 use crate::base::time::Timestamp;
 use crate::health::exposure::Exposure;
 use crate::health::kind::Kind;
@@ -305,6 +306,8 @@ pub struct Health {
     pub expected: Vec<Goal>,
     pub problems: Vec<Problem>,
     pub undelivered: u64,
+    /// What `status` could not look at, so that a problem there would not be listed.
+    pub not_checked: Vec<CheckRecord>,
 }
 
 impl Health {

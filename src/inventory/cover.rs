@@ -334,7 +334,7 @@ mod tests {
         let mut holders: Vec<Holder> = file_systems(&storage).cloned().map(Holder::FileSystem).collect();
         holders.extend(unmounted(&storage).map(|device| Holder::Device(Box::new(device.clone()))));
         holders.push(Holder::Volume { name: "notes".into(), path: "/x/tank/volumes/notes".into() });
-        Inventory { storage, holders, volume_stores: Vec::new() }
+        Inventory { storage, holders, volume_stores: Vec::new(), not_checked: Vec::new() }
     }
 
     fn judged(sources: &[&str], exclude: &[&str]) -> Vec<String> {

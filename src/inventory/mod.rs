@@ -6,8 +6,10 @@
 
 pub mod cover;
 
+use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::base::check::{CheckRecord, CheckResult};
 use crate::base::monitor::Interrupt;
 use crate::database::running::{self, Running};
 use crate::filter::Rules;
@@ -24,6 +26,9 @@ use crate::text::{escape, format};
 
 /// What lies here is somebody's experiment, unless a source contains it.
 const TEMPORARY: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
+
+/// Where Docker keeps its containers, unless it is configured otherwise.
+const DOCKER_CONTAINERS: &str = "/var/lib/docker/containers";
 
 /// Something that holds data.
 pub enum Holder {
@@ -46,6 +51,8 @@ pub struct Inventory {
     pub holders: Vec<Holder>,
     /// The directories in which the runtimes keep their volumes.
     pub volume_stores: Vec<PathBuf>,
+    /// What may hold data, but could not be looked at.
+    pub not_checked: Vec<CheckRecord>,
 }
 
 /// All that holds data. Somebody other than root gets what is theirs.
@@ -58,7 +65,7 @@ pub fn list(interrupt: &Interrupt) -> Inventory {
         holders.extend(unmounted(&storage).map(|device| Holder::Device(Box::new(device.clone()))));
     }
     holders.extend(running::servers().into_iter().map(|server| Holder::Server(Box::new(server))));
-    let mut volume_stores = Vec::new();
+    let (mut volume_stores, mut not_checked) = (Vec::new(), Vec::new());
     for runtime in Runtime::ALL {
         // `docker` may be podman under another name.
         if let Some(store) = runtime.volume_store().filter(|store| !volume_stores.contains(store)) {
@@ -67,11 +74,18 @@ pub fn list(interrupt: &Interrupt) -> Inventory {
                     && store.parent().is_some_and(|top| Path::new(&mount.target).starts_with(top))
             };
             holders.retain(|holder| !matches!(holder, Holder::FileSystem(mount) if is_of_container(mount)));
-            holders.extend(of_runtime(runtime));
+            holders.extend(of_runtime(runtime, &mut not_checked));
             volume_stores.push(store);
+        } else if runtime == Runtime::Docker
+            && fs::read_dir(DOCKER_CONTAINERS).is_ok_and(|mut all| all.next().is_some())
+        {
+            let result =
+                CheckResult::not_checked("docker does not answer; start it, and run `lifeboat setup` again");
+            // Its files may be left over from before it was removed.
+            not_checked.push(CheckRecord::optional("the projects and volumes of Docker", result));
         }
     }
-    Inventory { storage, holders, volume_stores }
+    Inventory { storage, holders, volume_stores, not_checked }
 }
 
 fn is_owned(path: &Path) -> bool {
@@ -140,14 +154,20 @@ fn unmounted(storage: &Storage) -> impl Iterator<Item = &Device> {
     })
 }
 
-fn of_runtime(runtime: Runtime) -> Vec<Holder> {
-    let (projects, others) =
-        Project::among(runtime, runtime.containers(&[]).ok().flatten().unwrap_or_default());
-    let records: Vec<Record> =
-        projects.iter().filter_map(|project| Some(project.survey(&Rules::default()).ok()?.record)).collect();
+fn of_runtime(runtime: Runtime, not_checked: &mut Vec<CheckRecord>) -> Vec<Holder> {
+    let mut note = |what: &str, why: String| {
+        let subject = format!("{what} of {}", runtime.program());
+        not_checked.push(CheckRecord::required(subject, CheckResult::not_checked(why)));
+    };
+    let containers = runtime.containers(&[]).map_err(|why| note("the containers", why));
+    let (projects, others) = Project::among(runtime, containers.ok().flatten().unwrap_or_default());
+    let surveys = projects.iter().map(|project| project.survey(&Rules::default()));
+    let records: Vec<Record> = surveys
+        .filter_map(|survey| Some(survey.map_err(|why| note("a project", why.to_string())).ok()?.record))
+        .collect();
     let is_used = |name: &str| others.iter().flat_map(|one| &one.mounts).any(|mount| mount.source == name);
     let mut holders = Vec::new();
-    for volume in runtime.all_volumes().unwrap_or_default() {
+    for volume in runtime.all_volumes().map_err(|why| note("the volumes", why)).unwrap_or_default() {
         let is_of_project =
             records.iter().flat_map(|record| &record.volumes).any(|own| own.volume.name == volume.name);
         // An anonymous volume without a container is a leftover that nothing can use.

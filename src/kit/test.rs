@@ -19,6 +19,7 @@ use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::app::published::CONFIGURATION;
 use crate::app::scratch::Scratch;
+use crate::base::check::{CheckRecord, CheckResult};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
@@ -50,9 +51,19 @@ pub struct Document {
     pub problems: Vec<String>,
     #[serde(default)]
     pub cannot: Vec<Limit>,
+    /// The parts of the test that could not run.
+    #[serde(default)]
+    pub not_checked: Vec<CheckRecord>,
     /// The slot that opened the repository, and what it has; the programs of earlier releases tell neither.
     pub slot: Option<String>,
     pub series: Option<Vec<Series>>,
+}
+
+impl Document {
+    /// True if the test has run whole, and found no problem.
+    pub fn is_enough(&self) -> bool {
+        self.problems.is_empty() && !self.not_checked.iter().any(CheckRecord::prevents_success)
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -170,6 +181,11 @@ fn try_out(kit: &Manifest, dir: &Path, home: &Path, context: &Context) -> Result
         let listed = ask::<Listed>(&words, &dir.join(PASSPHRASE), dir, home, context);
         document.series = listed.ok().map(|listed| listed.snapshots);
     }
+    if document.series.is_none() {
+        let result =
+            CheckResult::not_checked("the kit's program has not listed the snapshots; renew the kit");
+        document.not_checked.push(CheckRecord::required("whether every job has a backup", result));
+    }
     Ok(document)
 }
 
@@ -181,6 +197,15 @@ fn add_gaps(document: &mut Document, kit: &Manifest, dir: &Path, context: &Conte
     let parse = |text: String| settings::parse(&text, place.as_ref().unwrap_or(&path), &context.environment);
     let packed = settings::read(&path).ok().and_then(|text| parse(text).ok());
     document.cannot = packed.as_ref().map(gaps::limits).unwrap_or_default();
+    if packed.is_none() && path.exists() {
+        let result =
+            CheckResult::not_checked("this program cannot read the kit's configuration; renew the kit");
+        document.not_checked.push(CheckRecord::required("the jobs and secrets of the kit's machine", result));
+    }
+    if let Err(failure) = context.settings() {
+        let result = CheckResult::not_checked(failure.message());
+        document.not_checked.push(CheckRecord::optional("the jobs of this machine", result));
+    }
     // The kit knows only the jobs that existed when it was made, and this machine may be another one.
     let own = own_host(context)?;
     let configurations = [(kit.host.as_str(), packed.as_ref()), (own.as_str(), context.settings().ok())];

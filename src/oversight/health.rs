@@ -8,7 +8,8 @@ use crate::app::exit::Failure;
 use crate::app::rotation;
 use crate::app::secrets::OtherKeys;
 use crate::app::{choosing, disks, opening, wear};
-use crate::base::error_kind::ErrorKind;
+use crate::base::check::{CheckRecord, CheckResult};
+use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::base::time::Timestamp;
@@ -78,6 +79,9 @@ pub fn knowledge(context: &Context, expects: bool) -> Result<Knowledge, Failure>
     }
     let loss = |job: &JobFacts| Some((job.name.clone(), Trail::load(&state, &job.name).open?));
     let is_away = |url: &str| expects && directory_of(url).is_some_and(|dir| disks::is_away(context, &dir));
+    let undelivered = undelivered(&state).map_err(|why| {
+        CheckRecord::optional("whether all messages were delivered", CheckResult::not_checked(why))
+    });
     Ok(Knowledge {
         unmounted: settings
             .repository
@@ -115,7 +119,8 @@ pub fn knowledge(context: &Context, expects: bool) -> Result<Knowledge, Failure>
         records: records.as_of(context.clock.now()),
         seen: seen(context, &state)?,
         wear: wear::noted(context)?,
-        undelivered: undelivered(context),
+        not_checked: Vec::from_iter(undelivered.clone().err()),
+        undelivered: undelivered.unwrap_or_default(),
         others: [
             unfinished(&Runs::of(&state)),
             restores(&state),
@@ -217,15 +222,14 @@ pub fn lost_secrets(settings: &Settings) -> Vec<Problem> {
     settings.lost_secrets().into_iter().map(problem).collect()
 }
 
-fn undelivered(context: &Context) -> u64 {
-    let Ok(state) = context.state_dir() else { return 0 };
+fn undelivered(state: &Path) -> Result<u64, String> {
     if !state.join("notify").is_dir() {
-        return 0;
+        return Ok(0);
     }
-    let found = Outbox::open(&state).and_then(|outbox| outbox.list()).unwrap_or_default();
+    let found = Outbox::open(state).and_then(|outbox| outbox.list()).map_err(|error| chain(&error))?;
     let is_open = |state| matches!(state, State::Pending | State::Failed);
     let deliveries = found.entries.iter().filter(|entry| entry.is_open()).flat_map(|entry| &entry.deliveries);
-    deliveries.filter(|delivery| is_open(delivery.state)).count() as u64
+    Ok(deliveries.filter(|delivery| is_open(delivery.state)).count() as u64)
 }
 
 /// Runbook runs that are unfinished but not currently executing.

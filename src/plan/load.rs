@@ -16,7 +16,7 @@ use crate::browse::reading::Reading;
 use crate::database::cluster::recover::{Recovered, Supply, recover};
 use crate::database::error::LoadError;
 use crate::database::load::replaces_unasked;
-use crate::database::postgres::sharing;
+use crate::database::postgres::{needed_roles, sharing};
 use crate::plan::error::StepError;
 use crate::plan::safeguards::Safeguards;
 use crate::plan::surroundings::{AsJob, Surroundings};
@@ -31,6 +31,7 @@ use crate::sys::error::SysError;
 use crate::system::action::contents::{Comparison, Contents, Format};
 use crate::system::action::recovery::Recovery;
 use crate::system::action::task::{Cause, REMARK};
+use crate::system::action::through::Through;
 use crate::system::action::{Action, Check, CommandLine, Operation, Stdin, Stdout};
 use crate::text::escape::shell;
 
@@ -67,11 +68,14 @@ pub struct Loader<'a> {
     is_trusted: OnceCell<bool>,
     /// Several steps may make the same remark.
     remarks: RefCell<BTreeSet<String>>,
+    /// What the commands of the present action have printed as `Stdout::Accounts`.
+    accounts: RefCell<String>,
 }
 
 impl<'a> Loader<'a> {
     pub fn new(reading: Reading<'a>, snapshot: &'a Snapshot, safeguards: &'a Safeguards) -> Self {
-        Self { reading, snapshot, safeguards, is_trusted: OnceCell::new(), remarks: RefCell::default() }
+        let (remarks, accounts) = Default::default();
+        Self { reading, snapshot, safeguards, is_trusted: OnceCell::new(), remarks, accounts }
     }
 
     /// Refuses an action that must not run. No action runs without this; callers ask earlier as well, so that
@@ -104,6 +108,18 @@ impl<'a> Loader<'a> {
         self.admit(action)?;
         let Some(check) = &action.check else { return Ok(false) };
         self.is_met(check, &self.as_job(action, surroundings))
+    }
+
+    /// What identifies the live data that the action would overwrite; `None` if it has no way to tell.
+    pub fn generation(
+        &self,
+        action: &Action,
+        surroundings: &dyn Surroundings,
+    ) -> Result<Option<String>, LoadError> {
+        self.admit(action)?;
+        let command = action.overwrites.as_ref().and_then(|overwrite| overwrite.generation.as_ref());
+        let ask = |command| self.succeed(command, &self.as_job(action, surroundings), None);
+        Ok(command.map(ask).transpose()?.map(|finished| finished.text().trim().to_owned()))
     }
 
     /// Runs the action's commands until one fails in a way that is not accepted, unless the action is done.
@@ -170,9 +186,14 @@ impl<'a> Loader<'a> {
             other => other,
         };
         let mut commands = commands.iter();
+        self.accounts.take();
         while let Some(command) = commands.next() {
             match (command.stdout, &mut comparison) {
                 (Stdout::Ignored, _) => settle(self.succeed(command, surroundings, None).map(drop))?,
+                (Stdout::Accounts, _) => {
+                    let names = self.succeed(command, surroundings, None)?.text();
+                    self.accounts.borrow_mut().extend([names.as_str(), "\n"]);
+                }
                 (Stdout::Dumped(format), slot) => {
                     let dumped = self.contents(command, format, surroundings)?;
                     *slot = Some(Comparison::new(dumped, &action.recorded));
@@ -325,9 +346,15 @@ impl<'a> Loader<'a> {
             Stdin::Entry(path) => {
                 let path =
                     SnapPath::parse(path.as_bytes()).map_err(|error| LoadError::usage(chain(&error)))?;
+                let accounts = self.accounts.borrow().clone();
                 with_contents(&self.reading, self.snapshot, &path, |contents| match &command.through {
+                    Some(Through::NeededRoles) => {
+                        let roles = std::io::read_to_string(contents)
+                            .map_err(|error| LoadError::failed(format!("cannot read the roles: {error}")))?;
+                        run(Input::Bytes(needed_roles::select(&roles, &accounts).as_bytes()))
+                    }
                     Some(through) => {
-                        through.run(contents, &invocation, self.reading.interrupt).map_err(not_run)
+                        through.run(contents, &accounts, &invocation, self.reading.interrupt).map_err(not_run)
                     }
                     None => run(Input::Stream(contents)),
                 })

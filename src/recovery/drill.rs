@@ -15,6 +15,7 @@ use crate::app::operator::{People, operator};
 use crate::app::output::Output;
 use crate::app::plan_file::read;
 use crate::app::{opening, published};
+use crate::base::check::{CheckRecord, CheckResult};
 use crate::base::hex;
 use crate::base::role::Role;
 use crate::crypto::derive::random_bytes;
@@ -35,7 +36,7 @@ use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::{SnapshotList, series};
 use crate::rescue;
-use crate::rescue::record::{FILES, Rehearsal, Verdict};
+use crate::rescue::record::{FILES, RECOVERY_TIME, Rehearsal, Verdict};
 use crate::rescue::whole::{is_selected, name_of};
 use crate::restore::options::Sample;
 use crate::store::directory_of;
@@ -375,6 +376,10 @@ fn set_objectives(
     };
     rehearsal.rpo_wanted_seconds = request.rpo.or(wanted.rpo).map(|wanted| wanted.as_secs());
     rehearsal.rto_wanted_seconds = request.rto.or(wanted.rto).map(|wanted| wanted.as_secs());
+    if request.rto.is_some() && rehearsal.is_sample {
+        let why = "--rto was given, but only a sample was restored";
+        rehearsal.record(CheckRecord::required(RECOVERY_TIME, CheckResult::not_checked(why)));
+    }
 }
 
 fn with_plans(

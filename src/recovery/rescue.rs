@@ -8,6 +8,7 @@ pub mod hosts;
 mod pick;
 pub mod room;
 pub mod show;
+mod unhealthy;
 
 use std::path::{Path, PathBuf};
 

@@ -18,6 +18,7 @@ use crate::repo::tree::live_servers::{Dump, undumped};
 use crate::rescue::compare::{Compared, Part, compare};
 use crate::rescue::context::Context;
 use crate::rescue::error::RescueError;
+use crate::rescue::project::steps::EXAMINE;
 use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Verdict, check_of};
 use crate::rescue::state::Loading;
 use crate::restore::options::literal_pattern;
@@ -179,11 +180,14 @@ pub fn judge(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
         match &step.work {
             _ if !rehearsal.uses(step.snapshot) || step.dump().is_some() => {}
             Work::Files(_) => {}
+            // A drill turns these into the results of its project's databases.
+            Work::Action(action) if action.id == EXAMINE => {}
             _ if known.is_done() => rehearsal.check(&step.id),
             work => {
                 let has_failed = matches!(work, Work::Verify(_)) && known.state == StepState::Failed;
                 let verdict = if has_failed { Verdict::Damage } else { Verdict::Partial };
-                rehearsal.find(verdict, &step.id, step.title.clone(), why(known));
+                let finding = Finding::new(verdict, &step.id, &step.title, why(known));
+                rehearsal.add(finding.not_checked(known.state != StepState::Failed));
             }
         }
     }
@@ -193,7 +197,6 @@ pub fn judge(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
 pub fn judge_dumps(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
     for ((snapshot, dump), steps) in by_dump(plan, record) {
         if rehearsal.uses(snapshot) {
-            rehearsal.check(&check_of(&dump));
             if steps.iter().all(|one| one.record.is_done()) {
                 count_loaded(&dump, &steps, plan.content.target.kind == TargetKind::BareMetal, rehearsal);
             } else {
@@ -232,10 +235,10 @@ fn note_unloaded(plan: &Plan, dump: &str, steps: &[Attempt<'_>], rehearsal: &mut
     // the dump is damaged.
     let is_real = plan.content.target.kind == TargetKind::RunningSystem;
     for Attempt { step, task, record } in open {
-        let is_ours = record.state != StepState::Failed
+        let has_not_run = record.state != StepState::Failed
             || **task == Task::Server
-            || is_real && (!task.compares() || record.cause == Some(Cause::Flawed));
-        let is_ours = is_ours || matches!(record.cause, Some(Cause::OldPrograms | Cause::NoExtension));
+            || matches!(record.cause, Some(Cause::OldPrograms | Cause::NoExtension | Cause::NotInstalled));
+        let is_ours = has_not_run || is_real && (!task.compares() || record.cause == Some(Cause::Flawed));
         let verdict = if is_ours { Verdict::Partial } else { Verdict::Damage };
         let snapshot = step.snapshot;
         let problem = match task {
@@ -250,7 +253,7 @@ fn note_unloaded(plan: &Plan, dump: &str, steps: &[Attempt<'_>], rehearsal: &mut
             _ => Problem::Other,
         };
         let why = format!("{}: {}", step.title, why(record));
-        rehearsal.add(Finding::of_dump(verdict, dump, why).because(problem));
+        rehearsal.add(Finding::of_dump(verdict, dump, why).because(problem).not_checked(has_not_run));
     }
 }
 
@@ -278,7 +281,9 @@ fn count_loaded(dump: &str, steps: &[Attempt<'_>], is_rebuild: bool, rehearsal: 
         rehearsal.compared.databases += 1;
     } else if has(|task| matches!(task, Task::Whole | Task::Load(_))) {
         rehearsal.not_compared.push(format!("{check}: it was loaded; its dump has no results to compare"));
+        return rehearsal.skip(check, "it only had to load");
     }
+    rehearsal.check(&check);
 }
 
 /// Describes which parts of a database were not compared, prefixed with `check`.

@@ -285,6 +285,10 @@ impl Project {
             );
         }
         job.not_compared.extend(unknown);
+        if !record.written().is_empty() && self.start != Start::Leave {
+            let why = "a rescue only starts its services; `lifeboat drill` reads their databases";
+            job.skip(format!("the data files of {}", record.name), why);
+        }
         note_orphans(record, job);
     }
 

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::check::{CheckRecord, CheckResult};
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
@@ -14,6 +15,8 @@ use crate::text::format::seconds;
 
 /// The name of the check that compares files.
 pub const FILES: &str = "files";
+/// The name of the check of the RTO.
+pub const RECOVERY_TIME: &str = "recovery time";
 /// Maximum number of exclude patterns listed in a summary.
 const PATTERNS_NAMED_MAX: usize = 5;
 
@@ -32,6 +35,12 @@ pub struct Rehearsal {
     pub plan: String,
     /// Names of the checks that were made: `files`, `database NAME`, `recovery time`, …
     pub checks: Vec<String>,
+    /// The result of each check, and those that were left out without making the recovery partial. Complete after `judge`.
+    #[serde(default)]
+    pub results: Vec<CheckRecord>,
+    /// The databases whose own files were read and found intact, for the summary.
+    #[serde(skip)]
+    pub intact: Vec<String>,
     pub compared: Counts,
     /// Everything that was not compared, as sentences; never empty.
     pub not_compared: Vec<String>,
@@ -165,6 +174,9 @@ pub struct Finding {
     pub owner: String,
     /// The deadline for resolving the finding.
     pub due: Timestamp,
+    /// True if the check could not run, so that nothing is known to be wrong.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_not_checked: bool,
     /// `what` for the program; a stored record has only the text.
     #[serde(skip)]
     pub subject: Subject,
@@ -242,6 +254,10 @@ impl Finding {
         Self { problem, ..self }
     }
 
+    pub fn not_checked(self, is_not_checked: bool) -> Self {
+        Self { is_not_checked, ..self }
+    }
+
     pub fn is_about(&self, dump: &str) -> bool {
         matches!(&self.subject, Subject::Dump(name) if name == dump)
     }
@@ -258,6 +274,38 @@ impl Rehearsal {
         self.findings.push(finding);
     }
 
+    /// Adds the result of a check. The recovery is partial if it has failed, or is required and has not run.
+    pub fn record(&mut self, check: CheckRecord) {
+        match check.result.why() {
+            None => self.check(&check.subject),
+            Some(why) if check.prevents_success() => {
+                let finding = Finding::new(Verdict::Partial, &check.subject, &check.subject, why);
+                self.add(finding.not_checked(check.is_not_checked()));
+            }
+            Some(_) => self.results.push(check),
+        }
+    }
+
+    /// Lists `subject` as not checked, which does not make the recovery partial.
+    pub fn skip(&mut self, subject: impl Into<String>, why: impl Into<String>) {
+        self.record(CheckRecord::optional(subject, CheckResult::not_checked(why)));
+    }
+
+    /// The result of each check. Records of earlier releases have only the names and the findings.
+    pub fn results(&self) -> Vec<CheckRecord> {
+        let of = |name: &String| {
+            let own = || self.findings.iter().filter(|finding| finding.check == *name);
+            let result = match own().max_by_key(|finding| (!finding.is_not_checked, finding.verdict)) {
+                Some(finding) if finding.is_not_checked => CheckResult::not_checked(&finding.why),
+                Some(finding) => CheckResult::failed(&finding.why),
+                None => CheckResult::Passed,
+            };
+            CheckRecord::required(name, result)
+        };
+        let left_out = self.results.iter().filter(|check| !self.checks.contains(&check.subject));
+        self.checks.iter().map(of).chain(left_out.cloned()).collect()
+    }
+
     /// Whether this recovery uses the snapshot `id`.
     pub fn uses(&self, id: SnapshotId) -> bool {
         self.snapshots.iter().any(|tested| tested.id == id)
@@ -266,7 +314,7 @@ impl Rehearsal {
     /// Records that `dump` is not loaded at all.
     pub fn leave_out(&mut self, dump: &str, why: &str, problem: Problem) {
         self.not_compared.push(check_of(dump));
-        self.add(Finding::of_dump(Verdict::Partial, dump, why).because(problem));
+        self.add(Finding::of_dump(Verdict::Partial, dump, why).because(problem).not_checked(true));
     }
 
     /// Records that files which match `patterns` were neither restored nor compared.
@@ -323,16 +371,20 @@ impl Rehearsal {
                 self.find(Verdict::ObjectiveMissed, "recovery point", "RPO", why);
             }
         }
-        if let Some(wanted) = self.rto_wanted_seconds.filter(|_| !self.is_sample) {
-            self.check("recovery time");
-            if self.rto_seconds > wanted as f64 {
+        let is_incomplete = self.findings.iter().any(|found| found.verdict >= Verdict::Partial);
+        match self.rto_wanted_seconds {
+            None => {}
+            Some(_) if self.is_sample => self.skip(RECOVERY_TIME, "only a sample was restored"),
+            Some(wanted) if self.rto_seconds > wanted as f64 => {
                 let why = format!(
                     "the recovery took {}; the limit is {}",
                     seconds(self.rto_seconds),
                     seconds(wanted as f64)
                 );
-                self.find(Verdict::ObjectiveMissed, "recovery time", "RTO", why);
+                self.find(Verdict::ObjectiveMissed, RECOVERY_TIME, "RTO", why);
             }
+            Some(_) if is_incomplete => self.skip(RECOVERY_TIME, "the recovery was not complete"),
+            Some(_) => self.check(RECOVERY_TIME),
         }
         let Counts { files, databases, .. } = self.compared;
         let is_idle = files == 0 && databases == 0 && self.in_use.is_empty() && self.survived.is_empty();
@@ -342,7 +394,8 @@ impl Rehearsal {
             } else {
                 "nothing was compared: the snapshot has no files"
             };
-            self.find(Verdict::Partial, FILES, self.name.clone(), why);
+            self.add(Finding::new(Verdict::Partial, FILES, &self.name, why).not_checked(true));
         }
+        self.results = self.results();
     }
 }

@@ -46,7 +46,7 @@ pub fn of_patterns(source: &str, settings: &Settings, home: &Home) -> Vec<Mistak
         };
         match filter(job, home) {
             Ok(filter) => {
-                let doubts = filter.doubts(&job.sources);
+                let doubts = filter.doubts(&job.sources, true);
                 found.extend(doubts.iter().map(|it| Mistake::warning(place(&it.pattern), it.to_string())));
             }
             // A hook may write the file, or it may be on another machine.

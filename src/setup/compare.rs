@@ -14,6 +14,7 @@ use serde_json::Value;
 use crate::app::context::Context;
 use crate::app::exit::Failure;
 use crate::app::scratch::Scratch;
+use crate::base::check::{CheckRecord, CheckResult};
 use crate::base::error_kind::ErrorKind;
 use crate::health::record::Records;
 use crate::setup::call::{call, invocation};
@@ -48,6 +49,12 @@ pub fn compare(context: &Context) -> Result<(), Failure> {
         let began = backup.map_or(0, |backup| backup.began.seconds);
         let (small, large) = some_files(&choice, context)?;
         read += (small.len() + large.len()) as u64;
+        if small.is_empty() && large.is_empty() {
+            let result = CheckResult::not_checked("its backup has no file that could be compared");
+            context
+                .output
+                .warning(&CheckRecord::optional(format!("a restore of {name}"), result).to_string());
+        }
         if !small.is_empty() {
             let scratch = restore(&choice, &small, context)?;
             for file in &small {

@@ -5,16 +5,18 @@ use std::path::{Path, PathBuf};
 
 use crate::app::context::Context;
 use crate::app::exit::Failure;
+use crate::base::check::{CheckRecord, CheckResult};
 use crate::filter::Rules;
 use crate::inventory::Inventory;
 use crate::restore::options::literal_pattern;
 use crate::settings::excludes::ExcludeArgs;
 use crate::setup::rules;
 use crate::store::directory_of;
-use crate::system::capture::contribute::lacks_disks;
+use crate::system::capture::contribute::{is_container, lacks_disks};
 use crate::system::coverage::{Fate, Scope};
 use crate::system::model::storage::Storage;
 use crate::system::model::storage::mounts::Keeping;
+use crate::system::rebuild::bare_metal::obstacle_of_root;
 use crate::text::escape;
 
 /// What is only of use until the next boot.
@@ -66,6 +68,17 @@ pub fn job(
     rules.exclude.splice(..0, exclude);
     rules.one_file_system |= !has_subvolumes;
     Ok(sources)
+}
+
+/// Whether this machine could be rebuilt on empty disks, as far as its root decides that. Each backup checks the rest.
+pub fn check_root(storage: &Storage) -> Option<CheckRecord> {
+    let root = storage.mounts.iter().rfind(|mount| mount.target == "/");
+    let result = match obstacle_of_root(storage) {
+        _ if root.is_some_and(|root| root.device.is_some()) || is_container(Path::new("/")) => return None,
+        Some(obstacle) => CheckResult::failed(obstacle.to_string()),
+        None => CheckResult::not_checked("/ is on no disk that lsblk lists"),
+    };
+    Some(CheckRecord::optional("whether this machine can be rebuilt on empty disks", result))
 }
 
 /// Whether the job saves the system's state. Somebody who has only named paths does not want partial backups for its sake.

@@ -34,6 +34,7 @@ use crate::app::exit::Failure;
 use crate::app::joining::Invitation;
 use crate::app::opening;
 use crate::app::secrets::{OtherKeys, ask_new};
+use crate::base::check::CheckRecord;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
@@ -138,7 +139,10 @@ pub fn set_up(request: &Request, context: &Context) -> Result<SetUp, Failure> {
     // In a configuration that was written by hand, a hook may start the server.
     let misdirected = if configured().is_made_by_setup() { jobs.misdirected(&inventory) } else { Vec::new() };
     misdirected.iter().for_each(|text| context.output.warning(text));
-    let mut is_whole = misdirected.is_empty();
+    let of_root = request.whole_machine.then(|| machine::check_root(&inventory.storage)).flatten();
+    let checks: Vec<&CheckRecord> = inventory.not_checked.iter().chain(&of_root).collect();
+    checks.iter().for_each(|check| context.output.warning(&check.to_string()));
+    let mut is_whole = misdirected.is_empty() && !checks.iter().any(|check| check.prevents_success());
     if steps.is_empty() {
         expect_writable(&configured())?;
         expect_unattended(request, &configured())?;

@@ -82,6 +82,9 @@ pub struct Action {
     /// True if the action can simply be repeated after an interruption. Otherwise, if the check says that it
     /// is not done, a person must decide.
     pub repeatable: bool,
+    /// Set if the action replaces live data, so that a second run would discard what was written since the first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overwrites: Option<Overwrite>,
     /// True if the effect is lost on reboot; see the module documentation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub volatile: bool,
@@ -101,6 +104,15 @@ pub struct Action {
     /// True if the commands connect to the dump's own server as its job did, and so may get that job's password.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub connects_as_job: bool,
+}
+
+/// How to tell whether an attempt to replace live data has taken effect.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Overwrite {
+    /// Prints a word for the destination, and then a text that the action changes but ordinary writes do not. It prints
+    /// another word, or nothing, if the action can tell by itself. `None` if nothing can be asked.
+    pub generation: Option<CommandLine>,
 }
 
 /// What a step of a load does in place of its own check and commands, if the server's answer calls for that.
@@ -146,6 +158,7 @@ impl Action {
             recorded: Contents::default(),
             accepts_errors: false,
             repeatable: true,
+            overwrites: None,
             volatile: false,
             release: Vec::new(),
             needs: Vec::new(),
@@ -169,7 +182,8 @@ impl Action {
                 .chain(way.check.iter_mut().chain([&mut way.question]).map(Check::command_mut))
         });
         let fallback = self.fallback.iter_mut().flat_map(|fallback| &mut fallback.commands);
-        main.iter_mut().chain(check).chain(fallback).chain(other).chain(&mut self.release)
+        let generation = self.overwrites.iter_mut().flat_map(|overwrite| &mut overwrite.generation);
+        main.iter_mut().chain(check).chain(fallback).chain(other).chain(generation).chain(&mut self.release)
     }
 
     /// What this action does with its dump, if it has one.
@@ -264,7 +278,7 @@ pub struct CommandLine {
     pub argv: Vec<String>,
     #[serde(default, skip_serializing_if = "Stdin::is_nothing")]
     pub stdin: Stdin,
-    /// What happens to a dump of MySQL or MariaDB on its way from `stdin` to the program.
+    /// What happens to a dump on its way from `stdin` to the program.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub through: Option<Through>,
     #[serde(default, skip_serializing_if = "Stdout::is_ignored")]
@@ -322,6 +336,8 @@ pub enum Stdout {
     SharedRows,
     /// Queries, which several copies of the next command share. If their answers match the dump, the action is done.
     SharedQueries,
+    /// The accounts that the chosen databases need, for the `through` of a later command.
+    Accounts,
 }
 
 impl Stdout {
@@ -464,6 +480,7 @@ impl CommandLine {
             Stdout::Dumped(_) | Stdout::Recorded(_) => {
                 format!("{} > (checksums of the dump)", words.join(" "))
             }
+            Stdout::Accounts => format!("{} > (the accounts that are needed)", words.join(" ")),
             Stdout::Loaded(_) => format!("{} > (checksums of what was loaded)", words.join(" ")),
         };
         let line = self.through.iter().fold(line, |line, through| format!("({}) | {line}", through.title()));

@@ -17,6 +17,7 @@ use std::path::{Component, Path, PathBuf};
 
 use crate::app::context::{Context, RepositoryChoice};
 use crate::app::exit::Failure;
+use crate::base::check::{CheckRecord, CheckResult};
 use crate::health::kind::Kind;
 use crate::health::picture::{Problem, SCHEDULE};
 use crate::notify::alarm::advice;
@@ -110,6 +111,15 @@ pub fn refresh(problems: &mut Vec<Problem>, context: &Context) {
         problems.retain(|one| one.kind != Kind::ScheduleInactive || one.occasion.is_some());
         problems.extend(problem(INACTIVE, &inactive));
     }
+}
+
+/// The check of the schedule, if tasks are installed and the scheduler does not say whether they will start.
+pub fn not_checked(context: &Context) -> Option<CheckRecord> {
+    let is_unknown = has_any(context)
+        && tasks(context).is_ok_and(|tasks| !tasks.is_empty())
+        && inactive_and_active(context).is_none();
+    let result = CheckResult::not_checked("the scheduler cannot be asked from here");
+    is_unknown.then(|| CheckRecord::optional("whether the scheduled tasks will start", result))
 }
 
 /// Enters each installed task that will not start in the list of problems, and takes the other tasks off it.

@@ -84,7 +84,9 @@ fn cold_packs_are_warmed_up_with_consent_and_nothing_is_written_without() {
     cold.ok(&["backup", "source"]);
     cold.ok(&["ls", "latest"]);
     cold.ok(&["check"]);
-    let check = cold.ok(&["check", "--read-data"]);
+    cold.ok(&["check", "--max-time", "1h"]);
+    let check = cold.run(&["check", "--read-data"]);
+    assert_eq!(check.status, Some(3), "{check:?}");
     assert!(check.stdout.contains("not checked") && check.stdout.contains("in cold storage"), "{check:?}");
     let file = format!("latest:{}", cold.sandbox.path("source/dir/text").display());
     for words in [["cat", &file], ["dump", "latest"]] {

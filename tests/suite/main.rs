@@ -15,6 +15,7 @@
 //! - `attachments`: what a snapshot carries beside files
 //! - `databases`: databases in use come back as one moment of theirs
 //! - `databases_whole`: nothing of a database server is left out without a word
+//! - `databases_selected`: one database brings back no dropped login, and no load discards later rows
 //! - `postgres_zoo`: odd PostgreSQL databases, copies and single tables come back with the same bytes
 //! - `point_in_time`: PostgreSQL comes back with exactly the rows of a moment, or not at all
 //! - `databases_busy`: dumps beside DDL, with too few rights, and of tables with large objects
@@ -40,6 +41,7 @@
 //! - `copying`: snapshots are copied into other repositories, and old ones are rewritten
 //! - `import_restic`, `import_tar`: what other programs have saved is restored as they restore it
 //! - `questions`: versions of a file, growth, lists of sources, and what `prune` would free
+//! - `verdicts`: a check that did not run has not passed, and an empty selection says why
 //! - `verifying`: checks share the reading of packs, over time and between machines
 //! - `replicas`: a repository on several stores loses nothing with any of them
 //! - `format`: a repository is read without lifeboat, and old ones stay readable
@@ -112,6 +114,7 @@ mod damage;
 mod databases;
 mod databases_busy;
 mod databases_replaced;
+mod databases_selected;
 mod databases_whole;
 mod demo;
 mod dice;
@@ -218,6 +221,7 @@ mod trees;
 mod upgrade;
 mod vault;
 mod vectors;
+mod verdicts;
 mod verifying;
 mod versity;
 mod world;

@@ -55,3 +55,15 @@ fn going_back_spares_a_home_directory_and_the_data_of_other_projects() {
 fn a_project_that_has_drifted_from_its_backup_is_reported_and_not_harmed() {
     play("docker", case!("drift"));
 }
+
+#[test]
+#[ignore = "system"]
+fn each_database_has_its_own_result_although_another_service_cannot_start() {
+    play("docker", case!("results"));
+}
+
+#[test]
+#[ignore = "system"]
+fn the_last_healthy_snapshot_is_offered_if_a_backup_ran_after_a_bad_upgrade() {
+    play("docker", case!("unhealthy"));
+}

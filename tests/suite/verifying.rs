@@ -24,7 +24,9 @@ fn read(document: &Value) -> u64 {
 #[test]
 fn a_check_reads_only_what_nobody_has_read_lately() {
     let world = world();
-    let nothing = world.json(&["check", "--max-time", "0s", "--json"]);
+    let nothing = world.run(&["check", "--max-time", "0s", "--json"]);
+    assert_eq!(nothing.status, Some(3), "{nothing:?}");
+    let nothing: Value = serde_json::from_str(&nothing.stdout).unwrap();
     let packs = nothing["coverage"]["packs"].as_u64().unwrap();
     assert!(read(&nothing) == 0 && packs > 6 && nothing["coverage"]["never_read"] == packs, "{nothing}");
     let part = world.json(&["check", "--read-data-subset", "1/2", "--json"]);

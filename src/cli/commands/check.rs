@@ -11,6 +11,7 @@ use crate::app::browsing::remember_damage;
 use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::app::{choosing, opening, replicas, rotation, wear};
+use crate::base::check::{CheckRecord, CheckResult};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::commands::replica::status;
@@ -45,7 +46,8 @@ use crate::text::escape;
 /// Exit status 4 if there is damage, with a list of damaged objects and affected files, and the command to
 /// type next. Damaged packs are recorded in the repository, and the next backup stores their contents again
 /// if it still has them. Once no snapshot lacks anything, or somebody has accepted the damage, the exit
-/// status is 0. It is 5 if packs were not read within --max-age, 6 if a replica could not be read, and 12 if
+/// status is 0. It is 3 if something that was asked for could not be checked, such as packs in cold storage with
+/// --read-data, 5 if packs were not read within --max-age, 6 if a replica could not be read, and 12 if
 /// the key cannot read snapshots, so that none was checked.
 ///
 /// Damage that parity or a spare can mend is listed as mendable. It loses nothing, and gives status 4 until
@@ -82,7 +84,7 @@ pub struct Args {
     #[arg(long)]
     pub replicas: bool,
 
-    /// Read only a part of the packs: n/m, or a percentage chosen at random each time
+    /// Read only a part of the packs: n/m, or at least a percentage of them and of their bytes, chosen at random
     #[arg(long, value_name = "n/m|P%", value_parser = parse_subset)]
     pub read_data_subset: Option<Subset>,
 
@@ -139,6 +141,7 @@ const MENDED: &str = "mended";
 struct Document<'a> {
     #[serde(flatten)]
     report: &'a CheckReport,
+    unchecked: Vec<String>,
     remedy: Remedy,
     #[serde(skip_serializing_if = "Option::is_none")]
     replicas: Option<&'a Comparison>,
@@ -271,11 +274,15 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     let away = replicas::unreachable(client);
     if context.output.json {
         let why = |one: &ReplicaState| one.error.clone().unwrap_or_else(|| "unreachable".into());
-        report.unchecked.extend(away.iter().map(|one| format!("replica {}: {}", one.name, why(one))));
+        let check = |one: &ReplicaState| {
+            CheckRecord::required(format!("replica {}", one.name), CheckResult::not_checked(why(one)))
+        };
+        report.checks.extend(away.iter().map(check));
     }
     if context.output.json {
         context.output.document(&Document {
             report: &report,
+            unchecked: report.unchecked(),
             remedy: replicas::or_sync(client, report.remedy()),
             replicas: comparison.as_ref(),
         })?;
@@ -288,6 +295,7 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
         Outcome::Done if !is_accepted => Outcome::Told(ErrorKind::Usage),
         Outcome::Done if !away.is_empty() || is_behind => Outcome::Told(ErrorKind::Degraded),
         Outcome::Done if report.readings.coverage.overdue > 0 => Outcome::Told(ErrorKind::Objective),
+        Outcome::Done if report.is_partial() => Outcome::Told(ErrorKind::Partial),
         compared => compared,
     };
     Ok((report.failure().map_or(compared, Outcome::Told), report.is_of_contents()))
@@ -335,7 +343,7 @@ fn measured(report: &CheckReport, read_data: ReadData) -> Figures {
     Figures {
         damaged_objects: Some(report.damage_count),
         snapshots: Some(report.counts.snapshots),
-        read_part: read_part.filter(|_| report.unchecked.is_empty()),
+        read_part: read_part.filter(|_| report.unchecked().is_empty()),
         ..Figures::default()
     }
 }

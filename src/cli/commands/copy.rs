@@ -133,7 +133,8 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     let chosen = select(context, &source, &args.snapshots, &args.filter)?.snapshots;
     let all = SnapshotList::read(source.client(), source.keyring())?.snapshots;
     if chosen.is_empty() && !all.is_empty() {
-        return Err(Failure::usage("no snapshot matches").hint("`lifeboat snapshots` lists them"));
+        return Err(Failure::usage(format!("no snapshot matches{}", args.filter.filter()))
+            .hint("`lifeboat snapshots` lists them"));
     }
     // Damaged records have been reported above, and must not stop the copy.
     let lacks_snapshots = args.snapshots.is_empty()

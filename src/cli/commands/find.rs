@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::ValueEnum;
 
 use crate::app::browsing::{Opened, write_row};
-use crate::app::choosing::{FilterArgs, path_of};
+use crate::app::choosing::{FilterArgs, path_of, time_options};
 use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::base::role::Role;
@@ -129,9 +129,21 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             format!("; there is {}", escape::text(&near.join(", ")))
         };
         let searched = format::counted(chosen.len() as u64, "snapshot", "snapshots");
-        context.output.note(&format!("nothing found in {searched}{near}"));
+        context.output.note(&format!("nothing found in {searched} for {}{near}", conditions(args)));
     }
     Ok(Outcome::Done)
+}
+
+/// The patterns, and the options that narrow the search.
+fn conditions(args: &Args) -> String {
+    let mut words: Vec<String> = args.patterns.iter().map(|pattern| escape::shell(pattern)).collect();
+    words.extend(args.below.iter().map(|path| format!("--below {}", escape::path(path))));
+    words.extend(
+        args.types.iter().filter_map(|kind| Some(format!("--type {}", kind.to_possible_value()?.get_name()))),
+    );
+    let sizes = [("--larger", args.larger), ("--smaller", args.smaller)];
+    words.extend(sizes.iter().filter_map(|(name, size)| Some(format!("{name} {}", format::size((*size)?)))));
+    words.join(" ") + &time_options([("--newer", args.newer), ("--older", args.older)])
 }
 
 /// Prints one entry. `times` has the time of each snapshot, by its id.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::path::PathBuf;
 
 use crate::app::browsing::{self, Opened};
-use crate::app::choosing::{FilterArgs, path_of};
+use crate::app::choosing::{self, FilterArgs, path_of};
 use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure};
 use crate::base::role::Role;
@@ -100,9 +100,9 @@ fn chosen(args: &Args, opened: &Opened<'_>) -> Result<Vec<Snapshot>, Failure> {
     chosen.retain(|one| args.since.is_none_or(|since| one.time >= since));
     chosen.retain(|one| args.until.is_none_or(|until| one.time <= until));
     if chosen.is_empty() {
-        return Err(
-            Failure::usage("there is no snapshot in that period").hint("`lifeboat snapshots` lists them")
-        );
+        let period = choosing::time_options([("--since", args.since), ("--until", args.until)]);
+        let text = format!("there is no snapshot in that period:{period}{}", args.filter.filter());
+        return Err(Failure::usage(text).hint("`lifeboat snapshots` lists them"));
     }
     Ok(chosen)
 }

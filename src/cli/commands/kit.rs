@@ -211,11 +211,12 @@ fn run_test(args: &TestArgs, context: &Context) -> CommandResult {
         };
         context.output.text(&document.read.iter().map(line).collect::<String>())?;
         document.problems.iter().for_each(|problem| context.output.warn(&escape::text(problem)));
-        if document.problems.is_empty() {
+        document.not_checked.iter().for_each(|check| context.output.warn(&escape::text(&check.to_string())));
+        if document.is_enough() {
             context.output.note("The kit is enough: it opened the repository with nothing else.");
         }
         let limit = |limit: &Limit| format!("With the kit alone, you cannot {}\n", escape::text(&limit.text));
         context.output.text(&document.cannot.iter().map(limit).collect::<String>())?;
     }
-    Ok(if document.problems.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
+    Ok(if document.is_enough() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
 }

@@ -201,7 +201,7 @@ fn tell_rest(
     damaged: &[Damaged],
     remedy: &Remedy,
 ) -> CommandResult {
-    found.unchecked.iter().for_each(|what| context.output.warning(&format!("not checked: {what}")));
+    found.unchecked().iter().for_each(|what| context.output.warning(&format!("not checked: {what}")));
     if !args.snapshots && !damaged.is_empty() {
         let count = format::counted(damaged.len() as u64, "snapshot has", "snapshots have");
         context.output.warn(&format!("{count} lost data; `lifeboat repair --snapshots --dry-run` names it"));

@@ -75,7 +75,15 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             .document(&object! { schema: "lifeboat.snapshots/1", snapshots: &chosen, damaged });
     }
     if chosen.is_empty() {
-        context.output.note("no snapshots");
+        if args.last == Some(0) {
+            context.output.note("no snapshot matches --last 0");
+        } else if args.filter.is_empty() {
+            context.output.note(if selected.unreadable.is_empty() {
+                "no snapshots"
+            } else {
+                "no readable snapshots"
+            });
+        }
         return Ok(Outcome::Done);
     }
     let drills = context.state_dir().map(|state| saved::all(&state)).unwrap_or_default();

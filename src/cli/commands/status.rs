@@ -49,6 +49,10 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     health.problems.extend(timers::uninstalled(context));
     health.problems.extend(inventory::news(context, !context.output.json && !args.html));
     health::warn_if_unheard(context, &health);
+    health.not_checked.extend(timers::not_checked(context));
+    for check in health.not_checked.iter().filter(|_| !context.output.json) {
+        context.output.warning(&check.to_string());
+    }
     let output = &context.output;
     if output.json {
         output.document(&overview::document(&health))?;

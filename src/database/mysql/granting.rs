@@ -22,6 +22,9 @@ const NOT_THE_USERS: [&str; 6] = [
     "azure_superuser",
 ];
 
+pub const MAY_NOT_CREATE: &str =
+    "the restoring account may not create users, so the dump's users and grants are not restored";
+
 /// Lines that contain one of `without` are left out. Returns a remark if users are not this account's business.
 pub fn grant(dump: &[u8], without: &[String], clients: Clients<'_>) -> io::Result<Option<String>> {
     let text = String::from_utf8_lossy(dump);
@@ -52,10 +55,7 @@ pub fn grant(dump: &[u8], without: &[String], clients: Clients<'_>) -> io::Resul
         code(line).is_some_and(|code| !HARMLESS.contains(&code)) && is_needless(line) != Some(true)
     });
     if !errors.is_empty() && place_of(&clients.ask("SHOW GRANTS")?.concat(), &["CREATE USER"], "").is_none() {
-        return Ok(Some(
-            "the restoring account may not create users, so the dump's users and grants are not restored"
-                .into(),
-        ));
+        return Ok(Some(MAY_NOT_CREATE.into()));
     }
     for error in &mut errors {
         let user = statement_of(error).and_then(subject);

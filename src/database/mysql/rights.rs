@@ -172,7 +172,7 @@ pub(super) fn place_of<'g>(grants: &'g [String], privileges: &[&str], database: 
 }
 
 /// True if `name` matches the SQL `LIKE` pattern `pattern`.
-fn is_like(name: &str, pattern: &str) -> bool {
+pub(super) fn is_like(name: &str, pattern: &str) -> bool {
     let (mut name_rest, mut rest) = (name.chars(), pattern.chars());
     match rest.next() {
         None => name.is_empty(),

@@ -8,7 +8,7 @@ use crate::base::monitor::Interrupt;
 use crate::database::mysql::clients::{Clients, END, LENIENCE};
 use crate::database::mysql::compare::{Verdict, compare};
 use crate::database::mysql::within::Within;
-use crate::database::mysql::{definers, filling, granting, programs, tables, trial};
+use crate::database::mysql::{definers, filling, granting, needed_users, programs, tables, trial};
 use crate::sys::child::Ending;
 use crate::sys::command::{Cut, Finished, Input, Invocation};
 use crate::sys::error::{SysError, SysResult};
@@ -17,10 +17,12 @@ use crate::system::action::through::{Staging, Through};
 use crate::text::escape;
 
 impl Through {
-    /// Runs `client` on `dump`. Differences are reported as a script would report them.
+    /// Runs `client` on `dump`. Differences are reported as a script would report them. `accounts` is what earlier commands
+    /// have printed as `Stdout::Accounts`.
     pub fn run(
         &self,
         dump: &mut (dyn Read + Send),
+        accounts: &str,
         client: &Invocation,
         interrupt: &Interrupt,
     ) -> SysResult<Finished> {
@@ -53,6 +55,26 @@ impl Through {
                 Ok(remark) => judged(Ok(Ok(()))).map(|finished| with_remark(finished, remark)),
                 Err(error) => judged(Err(error)),
             },
+            Through::Definers(scope) => {
+                let stdout =
+                    Vec::from_iter(programs::definers(&programs::prepared(&whole()?, scope))).join(&b'\n');
+                Ok(Finished { stdout, ..report(Ok(Ok(())), begun, interrupt) })
+            }
+            Through::NeededUsers { scopes, origin } => {
+                let users = whole()?;
+                match needed_users::restore(
+                    &String::from_utf8_lossy(&users),
+                    (scopes, accounts),
+                    origin,
+                    clients,
+                ) {
+                    Ok(remarks) => {
+                        judged(Ok(Ok(()))).map(|done| remarks.into_iter().map(Some).fold(done, with_remark))
+                    }
+                    Err(error) => judged(Err(error)),
+                }
+            }
+            Through::NeededRoles => judged(Err(io::Error::other("only PostgreSQL has a file of roles"))),
             Through::Programs(scope) => {
                 let dump = whole()?;
                 let finished = create(&programs::prepared(&dump, scope), |mut sql| load(&mut sql))?;

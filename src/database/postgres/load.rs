@@ -51,6 +51,7 @@ const COMMIT: &str = include_str!("load/commit.sh");
 const LEAVE_OUT: &str = include_str!("load/leave_out.sh");
 const ADOPT: &str = include_str!("load/adopt.sh");
 const JOBS: &str = include_str!("load/jobs.sh");
+const GENERATION: &str = include_str!("load/generation.sh");
 const WAY: &str = include_str!("load/way.sh");
 /// What a script needs to load directly, if that is the way.
 const DIRECT: [&str; 8] = [
@@ -84,7 +85,7 @@ impl Restore<'_> {
             self.chosen()?.into_iter().partition(|file| is_common(&file.subject) && !self.is_beside());
         let stages: Vec<Stages> = staged.iter().map(|file| self.stages(&file.subject)).collect();
         let mut actions = vec![self.postgres_begin(&staged, &stages)];
-        actions.extend(self.postgres_globals());
+        actions.extend(self.postgres_globals(&self.chosen()?));
         let ids = |actions: &[Action]| actions.iter().map(|action| action.id.clone()).collect::<Vec<_>>();
         let globals = ids(&actions[1..]);
         let mut places = Vec::new();
@@ -145,6 +146,7 @@ impl Restore<'_> {
         let psql = self.psql(COMMON);
         let command =
             CommandLine { user: psql.user, env: psql.env, ..target.script(&lines.join("\n"), &all) };
+        let command = if target.is_rehearsal() { command.variable("IS_REHEARSAL", "1") } else { command };
         self.job_database().into_iter().fold(command, |command, name| command.variable("JOB_DATABASE", name))
     }
 
@@ -303,7 +305,8 @@ impl Restore<'_> {
         let (target, name) = (self.target, &file.subject);
         let title = format!("load the database {name}");
         let action = self.action(Task::Load(name.clone()), title, &[Task::Begin], Vec::new());
-        self.creating(action, |spaces| {
+        let overwrites = self.overwrite(Some(self.on_server(&[GENERATION], &[name, ""])));
+        self.creating(Action { overwrites, ..action }, |spaces| {
             let occupant = if target.replace || target.resumes { "renew" } else { "share" };
             let words = [flag(target.accept), spaces, &has_objects()];
             let fill = self.on_dump(file, &[&DIRECT[..], &[FILL]].concat(), &words);
@@ -326,9 +329,13 @@ impl Restore<'_> {
         let place = |other: &str| {
             self.on_server(&[DROP, PLACE], &[&stage.name, &stage.loaded, flawed, &stage.old, other])
         };
+        let generation =
+            self.on_server(&[WAY, GENERATION], &[&stage.name, flag(self.target.tables.is_empty())]);
+        let overwrites = self.overwrite(Some(self.with_way(stage, generation)));
+        let action = |title| Action { overwrites, ..self.action(task, title, &needs, Vec::new()) };
         if !self.target.tables.is_empty() {
             let title = format!("bring {} into {}", self.subject(stage), stage.name);
-            return self.creating(self.action(task, title, &needs, Vec::new()), |spaces| {
+            return self.creating(action(title), |spaces| {
                 let objects = self.on_dump(file, &[OBJECTS], &[&stage.name]);
                 vec![self.postgres_tables("bring", file, stage, spaces), place("keep"), objects]
             });
@@ -337,7 +344,7 @@ impl Restore<'_> {
         let (other, more) =
             if self.target.replace { (other, ", and drop what it replaces") } else { ("", "") };
         let title = format!("put the database {} in place{more}", stage.name);
-        self.creating(self.action(task, title, &needs, Vec::new()), |spaces| {
+        self.creating(action(title), |spaces| {
             let script = [&DIRECT[..], &[DROP, COMMIT]].concat();
             vec![
                 self.with_way(

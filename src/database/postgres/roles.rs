@@ -115,7 +115,7 @@ fn without_password(statement: &str) -> String {
 }
 
 /// The statements in `text`, without comments and the client's own commands.
-fn statements(text: &str) -> Vec<String> {
+pub(super) fn statements(text: &str) -> Vec<String> {
     let mut all = Vec::new();
     let mut statement = String::new();
     for line in text.lines() {

@@ -30,6 +30,9 @@ const EXAMINE_SQLITE: &str = script!("load/examine.sh");
 /// finds them there. If there is no `$2` yet, they replace `$1`, and `PLACE_SQLITE` follows.
 const TABLES_SQLITE: &str = script!("load/tables.sh");
 
+/// Prints the version of the schema in `$1`, which changes when a table is replaced.
+const SCHEMA_VERSION: &str = script!("load/schema_version.sh");
+
 impl Restore<'_> {
     pub fn sqlite(&self) -> Result<Vec<Action>, RestoreError> {
         let target = self.target;
@@ -76,7 +79,10 @@ impl Restore<'_> {
         let words = [&place[..], &[copying.as_str(), looking.as_str()]].concat();
         commands
             .push(self.as_owner(target.script(&[STATUSES, TABLES_SQLITE, PLACE_SQLITE].concat(), &words)));
-        Ok(vec![self.place(path, format!("copy {} into {path}", target.tables.join(", ")), commands)])
+        let overwrites =
+            self.overwrite(Some(self.as_owner(target.script(SCHEMA_VERSION, &[path, &program]))));
+        let title = format!("copy {} into {path}", target.tables.join(", "));
+        Ok(vec![Action { overwrites, ..self.place(path, title, commands) }])
     }
 
     /// The file to restore to. A new name is that of a file beside the original.

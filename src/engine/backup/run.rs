@@ -28,11 +28,12 @@ use crate::base::time::Timestamp;
 use crate::index::segment::segment_name;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
+use crate::repo::snapshot::attachment::KIND_DATABASE;
 use crate::repo::snapshot::chain::Chain;
 use crate::repo::snapshot::made::Dating;
 use crate::repo::snapshot::session::{Session, SessionError};
 use crate::repo::snapshot::twins::Tally;
-use crate::repo::snapshot::{RootChunks, Snapshot, clock};
+use crate::repo::snapshot::{RootChunks, Snapshot, Statistics, clock};
 use crate::repo::tree::sqlite::record_torn;
 use crate::repo::tree::{ChunkList, Entry};
 use crate::sources::catalogue::{self, CatalogueWriter, Description};
@@ -262,6 +263,7 @@ impl Run<'_> {
                 warn_of_sources(self.notes, resolved);
                 let pause = pause.as_mut().map(|guard| &mut **guard as _);
                 let walk = || self.walk(storer, resolved, roots, (entry, pause), catalogue_path);
+                let before = self.notes.summary().statistics;
                 let walked = total::beside(resolved, roots, self.context.monitor, walk);
                 for pattern in resolved.filter.unmatched() {
                     let text = format!("the pattern `{}` matches nothing", show_path(pattern.as_bytes()));
@@ -269,9 +271,12 @@ impl Run<'_> {
                 }
                 // A pattern that lies outside the sources is harmless, so only the first backup names it.
                 let is_first = walked.as_ref().is_ok_and(|taken| taken.is_first);
-                let sources = if is_first { resolved.source_paths() } else { Vec::new() };
-                for doubt in resolved.filter.doubts(&sources).iter().filter(|_| walked.is_ok()) {
+                let doubts = resolved.filter.doubts(&resolved.source_paths(), is_first);
+                for doubt in doubts.iter().filter(|_| walked.is_ok()) {
                     self.notes.warn(&doubt.to_string());
+                }
+                if is_first && attached.records.iter().all(|one| one.kind != KIND_DATABASE) {
+                    warn_of_no_files(self.notes, &before);
                 }
                 match guard.map_or(Ok(None), |mut guard| guard.after()) {
                     Ok(fault) => fault.iter().for_each(|fault| self.notes.fault(b"/", fault)),
@@ -399,6 +404,18 @@ impl Run<'_> {
             machine: self.indexed.repository().machine(started),
             ..Snapshot::bare(self.session.id(), &self.options.host, started)
         }
+    }
+}
+
+/// Warns if the walk has added no file to the statistics from `before` it.
+fn warn_of_no_files(notes: &Notes<'_>, before: &Statistics) {
+    let amount = |of: &Statistics| (of.files_new + of.files_changed + of.files_unmodified, of.total_bytes);
+    let after = notes.summary().statistics;
+    if amount(&after) == amount(before) {
+        notes.warn(match after.excluded {
+            0 => "the snapshot has no file of the sources: they are empty; is a disk not mounted?",
+            _ => "the snapshot has no file of the sources: all are excluded; --dry-run shows by which rule",
+        });
     }
 }
 

@@ -3,6 +3,7 @@
 //! Nothing here does input or output, or knows a file format.
 
 pub mod budget;
+pub mod check;
 pub mod duration;
 pub mod error_kind;
 pub mod hex;

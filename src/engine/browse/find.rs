@@ -20,7 +20,7 @@ use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
 use crate::browse::row::Row;
 use crate::browse::walk::{Step, Unreadable, Visitor, look_up, walk};
-use crate::filter::look_alikes;
+use crate::filter::{look_alikes, printed_names};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{Entry, EntryKind, Glance};
 
@@ -66,14 +66,21 @@ struct Matcher<'a> {
     options: &'a FindOptions,
     names: GlobSet,
     paths: GlobSet,
+    /// The patterns as plain names or paths, where a glob would read them otherwise.
+    literals: Vec<Vec<u8>>,
+    /// The first pattern that is no valid glob. It is an error unless something is found.
+    invalid: Option<(String, globset::Error)>,
     has_patterns: bool,
 }
 
 impl<'a> Matcher<'a> {
     fn new(options: &'a FindOptions) -> Result<Self, BrowseError> {
         let (mut names, mut paths) = (GlobSetBuilder::new(), GlobSetBuilder::new());
+        let (mut literals, mut invalid) = (Vec::new(), None);
         for pattern in &options.patterns {
-            let fail = |source| BrowseError::Pattern { pattern: pattern.clone(), source };
+            if pattern.contains(['[', '{', '}', '\\']) {
+                literals.extend(printed_names(pattern));
+            }
             let is_path = pattern.contains('/');
             // Paths are absolute; `etc/*.conf` matches anywhere, as a user would expect.
             let is_relative = is_path && !pattern.starts_with('/') && !pattern.starts_with("**/");
@@ -81,13 +88,15 @@ impl<'a> Matcher<'a> {
                 .case_insensitive(options.ignore_case)
                 .literal_separator(is_path)
                 .backslash_escape(true)
-                .build()
-                .map_err(fail)?;
-            if is_path {
-                paths.add(glob)
-            } else {
-                names.add(glob)
-            };
+                .build();
+            match glob {
+                Ok(glob) if is_path => _ = paths.add(glob),
+                Ok(glob) => _ = names.add(glob),
+                Err(source) if pattern.contains(['*', '?']) => {
+                    return Err(BrowseError::Pattern { pattern: pattern.clone(), source });
+                }
+                Err(source) => _ = invalid.get_or_insert((pattern.clone(), source)),
+            }
         }
         let build = |builder: GlobSetBuilder| {
             builder
@@ -95,7 +104,17 @@ impl<'a> Matcher<'a> {
                 .map_err(|source| BrowseError::Pattern { pattern: options.patterns.join(" "), source })
         };
         let has_patterns = !options.patterns.is_empty();
-        Ok(Self { options, names: build(names)?, paths: build(paths)?, has_patterns })
+        Ok(Self { options, names: build(names)?, paths: build(paths)?, literals, invalid, has_patterns })
+    }
+
+    /// Whether `path` ends with the whole names of one of the literals.
+    fn has_literal(&self, path: &[u8]) -> bool {
+        self.literals.iter().any(|literal| {
+            let Some(at) = path.len().checked_sub(literal.len()) else { return false };
+            let (above, end) = path.split_at(at);
+            let is_same = end == literal || self.options.ignore_case && end.eq_ignore_ascii_case(literal);
+            is_same && (above.is_empty() || above.ends_with(b"/"))
+        })
     }
 
     fn fits(&self, path: &[u8], entry: &Entry) -> bool {
@@ -109,7 +128,8 @@ impl<'a> Matcher<'a> {
             && options.smaller.is_none_or(|bound| is_file && entry.size < bound)
             && (!self.has_patterns
                 || self.names.is_match(as_path(entry.name.as_slice()))
-                || self.paths.is_match(as_path(path)))
+                || self.paths.is_match(as_path(path))
+                || self.has_literal(path))
     }
 }
 
@@ -144,7 +164,7 @@ pub fn find(
         snapshot: String::new(),
         barren: HashSet::new(),
         parts: HashSet::new(),
-        path_depends: !matcher.paths.is_empty(),
+        path_depends: options.patterns.iter().any(|pattern| pattern.contains('/')),
         open: Vec::new(),
         near: SimilarPaths::new(&options.patterns),
         report: FindReport { schema: FIND_SCHEMA, ..FindReport::default() },
@@ -170,6 +190,9 @@ pub fn find(
         look_up(reading, &root_of(newest)?, &options.below)?;
     }
     if search.report.found == 0 {
+        if let Some((pattern, source)) = matcher.invalid.clone() {
+            return Err(BrowseError::Pattern { pattern, source });
+        }
         search.report.near = search.near.paths();
     }
     Ok(search.report)
@@ -222,6 +245,7 @@ impl Visitor for Search<'_> {
             || self.path_depends
             || !has_patterns
             || names.is_match(OsStr::from_bytes(file.name))
+            || self.matcher.has_literal(file.name)
     }
 
     fn leave(&mut self, path: &[u8], directory: &Entry) {
@@ -267,7 +291,18 @@ mod tests {
         assert!(fits(&pattern("/etc/**", false), "/etc/ssh/a"));
         assert!(fits(&pattern("ssh/*", false), "/etc/ssh/a"));
         assert!(!fits(&pattern("ssh", false), "/etc/ssh/a"));
-        assert!(Matcher::new(&pattern("[", false)).is_err());
+        assert!(Matcher::new(&pattern("*[", false)).is_err());
+    }
+
+    #[test]
+    fn a_printed_name_finds_its_file() {
+        for name in ["scan [2].pdf", "a [2023-01].pdf", "{draft}", "half [open", r"back\slash"] {
+            let path = format!("/etc/{name}");
+            assert!(fits(&pattern(name, false), &path) && fits(&pattern(&path, false), &path), "{name}");
+            assert!(!fits(&pattern(name, false), &format!("/etc/x{name}")), "{name}");
+        }
+        assert!(fits(&pattern("scan [2].pdf", false), "/etc/scan 2.pdf"));
+        assert!(fits(&pattern(r"two\nlines", false), "/etc/two\nlines"));
     }
 
     #[test]

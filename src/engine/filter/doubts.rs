@@ -6,7 +6,9 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use crate::filter::exceptions;
 use crate::filter::pattern::{Rule, is_remark, trim};
+use crate::filter::rules::RuleSet;
 use crate::sys::error::show_path;
 use crate::sys::home::{placeholder, unknown_user};
 
@@ -21,7 +23,7 @@ pub struct Doubt {
     /// `exclude`, `iexclude`, or `FILE:LINE`.
     origin: String,
     verdict: &'static str,
-    why: &'static str,
+    why: String,
 }
 
 impl fmt::Display for Doubt {
@@ -73,16 +75,28 @@ pub fn doubt(pattern: &str) -> Option<&'static str> {
     })
 }
 
-/// The doubts about those of `rules` that are padded, or have matched nothing. A job's own patterns are also
-/// held against `sources`, if there are any; exclude files are often shared between jobs.
-pub(super) fn among(rules: &[Rule], sources: &[PathBuf]) -> Vec<Doubt> {
+/// The doubts about those of `set` that are padded, have matched nothing, or are exceptions without effect. If the job
+/// `is_new`, its own patterns are also held against `sources`; exclude files are often shared between jobs.
+pub(super) fn among(set: &RuleSet, sources: &[PathBuf], is_new: bool) -> Vec<Doubt> {
     let real = sources.iter().filter_map(|source| source.canonicalize().ok());
     let sources: Vec<PathBuf> = real.chain(sources.iter().cloned()).collect();
+    let mut next = 0;
     let judge = |spellings: &[Rule]| {
-        let rule = spellings.first()?;
-        let found = |verdict: &'static str, why: &'static str| {
-            Some(Doubt { pattern: rule.text.to_string(), origin: rule.origin.to_string(), verdict, why })
+        let (rule, index) = (spellings.first()?, next);
+        next += spellings.len();
+        let found = |verdict: &'static str, why: &str| {
+            let (pattern, origin) = (rule.text.to_string(), rule.origin.to_string());
+            Some(Doubt { pattern, origin, verdict, why: why.to_owned() })
         };
+        if let Some(problem) = &rule.syntax_error {
+            let why = format!("it is taken as a plain name, because {problem}");
+            return found("has matched nothing", &why).filter(|_| !rule.has_matched());
+        }
+        let spellings = Vec::from_iter(spellings.iter().filter(|rule| !rule.is_literal));
+        let without_effect = exceptions::without_effect(set, index, &spellings, &sources, is_new);
+        if let Some((verdict, why)) = without_effect {
+            return found(verdict, &why);
+        }
         let is_line = rule.origin.line.is_some();
         if rule.unpadded().is_some() {
             let why = "remove them, or put a backslash before them if they belong to the name";
@@ -95,7 +109,7 @@ pub(super) fn among(rules: &[Rule], sources: &[PathBuf]) -> Vec<Doubt> {
             return found("will hardly match", "the blanks around it are part of the name; remove them");
         }
         let is_outside = || {
-            let is_own = rule.origin.line.is_none() && !sources.is_empty();
+            let is_own = rule.origin.line.is_none() && is_new && !sources.is_empty();
             is_own && spellings.iter().all(|rule| is_outside(rule, &sources))
         };
         let why = spellings.iter().map(|rule| doubt(&rule.spelling)).min()?;
@@ -104,7 +118,7 @@ pub(super) fn among(rules: &[Rule], sources: &[PathBuf]) -> Vec<Doubt> {
         let why = why.or_else(|| is_outside().then_some(outside))?;
         found("will hardly match", why)
     };
-    rules.chunk_by(|one, other| one.text == other.text).filter_map(judge).take(DOUBTS_MAX).collect()
+    set.rules.chunk_by(|one, other| one.text == other.text).filter_map(judge).take(DOUBTS_MAX).collect()
 }
 
 /// True if `rule` is tied to a place that is neither in a source nor on the way to one.

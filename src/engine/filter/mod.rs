@@ -13,6 +13,7 @@
 
 mod class;
 mod doubts;
+mod exceptions;
 mod kept;
 mod links;
 mod marks;
@@ -34,7 +35,7 @@ pub use self::kept::Rules;
 pub use self::marks::{IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
 pub use self::options::{FilterOptions, check_pattern, read_exclude_file};
 pub use self::reason::{FilterError, Reason};
-pub use self::spellings::{at_home, look_alikes};
+pub use self::spellings::{at_home, look_alikes, printed_names};
 pub use self::stored::Patterns;
 
 use self::marks::Mark;
@@ -166,9 +167,10 @@ impl Filter {
         self.rules.unmatched(|_| true)
     }
 
-    /// Padded lines, and patterns that have not matched and hardly will in `sources` (anywhere, if empty).
-    pub fn doubts(&self, sources: &[PathBuf]) -> Vec<Doubt> {
-        doubts::among(&self.rules.rules, sources)
+    /// Padded lines, and patterns that have not matched and hardly will in `sources`. Those that may well be meant
+    /// are questioned only if the job `is_new`.
+    pub fn doubts(&self, sources: &[PathBuf], is_new: bool) -> Vec<Doubt> {
+        doubts::among(&self.rules, sources, is_new)
     }
 }
 
@@ -227,7 +229,7 @@ impl DirFilter {
         let Some(rules) = marks::ignore_rules(dir, path, listing, &mut entered.warnings) else {
             return entered;
         };
-        entered.warnings.extend(doubts::among(&rules.rules, &[]).iter().map(Doubt::to_string));
+        entered.warnings.extend(doubts::among(&rules, &[], false).iter().map(Doubt::to_string));
         entered.filter = self.clone().with_layer(path, rules, &mut entered.warnings);
         entered
     }

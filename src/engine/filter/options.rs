@@ -8,7 +8,7 @@ use crate::filter::links::through_links;
 use crate::filter::pattern::{self, Origin, Rule};
 use crate::filter::reason::FilterError;
 use crate::filter::rules::RuleSet;
-use crate::filter::spellings::{at_home, look_alikes};
+use crate::filter::spellings::{at_home, look_alikes, printed_names};
 use crate::sys::error::{SysResult, show_path};
 use crate::sys::file::read_text;
 use crate::sys::home::Home;
@@ -75,7 +75,7 @@ pub fn read_exclude_file(path: &Path) -> SysResult<(PathBuf, String)> {
 /// Checks the syntax of one pattern.
 pub fn check_pattern(text: &str) -> Result<(), FilterError> {
     let origin = Origin { place: "exclude".into(), line: None };
-    Rule::parse(text, origin.clone(), false).map(drop).map_err(|problem| wrong(text, &origin, problem))
+    readings(text, &origin, false).map(drop).map_err(|problem| wrong(text, &origin, problem))
 }
 
 fn wrong(text: &str, origin: &Origin, problem: String) -> FilterError {
@@ -126,9 +126,35 @@ fn check_amount(written: &[Written]) -> Result<(), FilterError> {
     Err(FilterError::TooMany { problem })
 }
 
-/// The rule `text`, and a copy for each other spelling: unpadded, at home, without links, other accents.
+/// The rules for `text` as a glob, and as a name that Lifeboat has printed, such as `scan [2].pdf`. There is at least one.
+fn readings(text: &str, origin: &Origin, ignore_case: bool) -> Result<Vec<Rule>, String> {
+    // Any other glob matches its own text.
+    let is_ambiguous = text.contains(['[', '\\'])
+        || text.strip_prefix('!').is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/'));
+    let names = if is_ambiguous { printed_names(text) } else { Vec::new() };
+    let mut literals =
+        names.iter().filter_map(|name| Rule::literal(name, text, origin.clone(), ignore_case).ok());
+    let first = match Rule::parse(text, origin.clone(), ignore_case) {
+        Ok(glob) => glob,
+        // A wildcard shows that a glob was meant.
+        Err(problem) if text.contains(['*', '?']) => return Err(problem),
+        Err(problem) => {
+            let mut name = literals.next().ok_or_else(|| problem.clone())?;
+            name.syntax_error = Some(problem.into());
+            name
+        }
+    };
+    let others: Vec<Rule> = literals.map(|literal| literal.beside(&first)).collect();
+    Ok([first].into_iter().chain(others).collect())
+}
+
+/// The rules for `text`, and a copy for each other spelling: unpadded, at home, without links, other accents.
 fn spell(text: &str, origin: Origin, ignore_case: bool, home: &Home) -> Result<Vec<Rule>, String> {
-    let rule = Rule::parse(text, origin, ignore_case)?;
+    let mut rules = readings(text, &origin, ignore_case)?;
+    if rules[0].is_literal {
+        return Ok(rules);
+    }
+    let rule = rules[0].clone();
     let mut spellings: Vec<String> = Vec::new();
     for text in [text].into_iter().chain(rule.unpadded()) {
         let expanded = at_home(text, home);
@@ -136,9 +162,8 @@ fn spell(text: &str, origin: Origin, ignore_case: bool, home: &Home) -> Result<V
         spellings.extend([text.to_owned()].into_iter().chain(expanded).chain(real));
     }
     let alike: Vec<String> = spellings.iter().map(String::as_str).flat_map(look_alikes).collect();
-    let mut rules = vec![rule];
     for other in spellings.iter().skip(1).chain(&alike) {
-        rules.push(rules[0].also_as(other, ignore_case)?);
+        rules.push(rule.also_as(other, ignore_case)?);
     }
     Ok(rules)
 }

@@ -52,8 +52,12 @@ pub(super) struct Rule {
     /// Set once the rule has matched anything; shared by its clones.
     matched: Arc<AtomicBool>,
     pub glob: Glob,
-    /// The only path that matches, relative to the top, where `glob` cannot spell all of its bytes.
+    /// The names with which a matching path ends, where `glob` cannot spell all of them.
     pub exact: Option<Vec<u8>>,
+    /// True if the rule takes `text` as a plain name.
+    pub is_literal: bool,
+    /// Why `text` can only be a plain name, if it is no valid glob.
+    pub syntax_error: Option<Box<str>>,
 }
 
 impl Rule {
@@ -103,7 +107,34 @@ impl Rule {
             matched,
             glob,
             exact,
+            is_literal: false,
+            syntax_error: None,
         })
+    }
+
+    /// The rule for the plain `name` that was written as `text`.
+    pub fn literal(name: &[u8], text: &str, origin: Origin, ignore_case: bool) -> Result<Self, String> {
+        let mut spelling = String::with_capacity(name.len() + 4);
+        for chunk in name.utf8_chunks() {
+            for c in chunk.valid().chars() {
+                let is_special = matches!(c, '*' | '?' | '[' | '\\') || c == '!' && spelling.is_empty();
+                spelling.extend(is_special.then_some('\\').into_iter().chain([c]));
+            }
+            spelling.extend(chunk.invalid().iter().map(|_| '?'));
+        }
+        let names: Vec<&[u8]> = name.split(|byte| *byte == b'/').filter(|name| !name.is_empty()).collect();
+        let exact = str::from_utf8(name).is_err().then(|| names.join(&b'/'));
+        Ok(Self {
+            text: text.into(),
+            exact,
+            is_literal: true,
+            ..Self::parse(&spelling, origin, ignore_case)?
+        })
+    }
+
+    /// This rule as another spelling of `first`: a match of either counts for both.
+    pub fn beside(self, first: &Self) -> Self {
+        Self { matched: Arc::clone(&first.matched), ..self }
     }
 
     /// A copy of the rule for another spelling of its path.

@@ -36,13 +36,22 @@ impl RuleSet {
         if self.rules.is_empty() {
             return None;
         }
+        let matches = self.matching(path, is_dir);
+        matches.iter().for_each(|index| self.rules[*index].note_match());
+        matches.last().copied()
+    }
+
+    /// The indexes of all rules that match `path`, in order. They do not count as having matched.
+    pub fn matching(&self, path: &[u8], is_dir: bool) -> Vec<usize> {
         // Allocates only if something matches.
         let mut matches = Vec::new();
         self.set.matches_candidate_into(&Candidate::from_bytes(path), &mut matches);
         matches.retain(|index| is_dir || !self.rules[*index].dirs_only);
-        matches.retain(|index| self.rules[*index].exact.as_ref().is_none_or(|exact| exact == path));
-        matches.iter().for_each(|index| self.rules[*index].note_match());
-        matches.last().copied()
+        let is_end = |exact: &Vec<u8>| {
+            path.strip_suffix(&exact[..]).is_some_and(|above| above.is_empty() || above.ends_with(b"/"))
+        };
+        matches.retain(|index| self.rules[*index].exact.as_ref().is_none_or(is_end));
+        matches
     }
 
     /// The `wanted` rules that have matched nothing so far, as the user wrote them.

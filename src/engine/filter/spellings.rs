@@ -1,10 +1,13 @@
-//! The other spellings of a pattern: with the home directory written out, and with accents in either form.
+//! The other spellings of a pattern: with the home directory written out, with accents in either form, and as the plain
+//! name that Lifeboat has printed.
 //!
 //! Snapshots store each spelling as a pattern of its own, so reading them needs none of this.
 
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
 
 use crate::filter::links::escape;
+use crate::sys::error::is_harmless;
+use crate::sys::exact_path::{bytes_of, unescape};
 use crate::sys::home::Home;
 
 /// `pattern` with a leading `~/` or `$HOME/` written out; `None` if it has neither.
@@ -25,4 +28,54 @@ pub fn look_alikes(pattern: &str) -> Vec<String> {
     let composed = ComposingNormalizerBorrowed::new_nfc().normalize(pattern);
     let decomposed = DecomposingNormalizerBorrowed::new_nfd().normalize(pattern);
     [composed, decomposed].into_iter().filter(|form| form != pattern).map(String::from).collect()
+}
+
+/// The names or paths that Lifeboat may have printed as `text`.
+///
+/// Listings leave a backslash as it is, and messages double it. Both escape what a terminal must not see.
+pub fn printed_names(text: &str) -> Vec<Vec<u8>> {
+    let mut names = vec![text.as_bytes().to_vec(), unescaped(text, false), unescaped(text, true)];
+    names.extend(unescape(text).map(|path| bytes_of(&path).to_vec()));
+    names.sort();
+    names.dedup();
+    names
+}
+
+fn unescaped(text: &str, has_double_backslashes: bool) -> Vec<u8> {
+    let (mut name, mut rest) = (Vec::with_capacity(text.len()), text);
+    while let Some((before, after)) = rest.split_once('\\') {
+        name.extend(before.bytes());
+        let (bytes, length) = match escape_in(after) {
+            Some(found) => found,
+            None if has_double_backslashes && after.starts_with('\\') => (vec![b'\\'], 1),
+            None => (vec![b'\\'], 0),
+        };
+        name.extend(bytes);
+        rest = &after[length..];
+    }
+    name.extend(rest.bytes());
+    name
+}
+
+/// The bytes and the length of the escape with which `text`, after a backslash, begins. A character that is printed as it
+/// is has none, so the `\x2d` in the name of a systemd unit stays.
+fn escape_in(text: &str) -> Option<(Vec<u8>, usize)> {
+    let number = |digits: &str| {
+        digits.bytes().all(|digit| digit.is_ascii_hexdigit()).then(|| u32::from_str_radix(digits, 16).ok())?
+    };
+    match text.as_bytes().first()? {
+        b'n' => Some((vec![b'\n'], 1)),
+        b'r' => Some((vec![b'\r'], 1)),
+        b't' => Some((vec![b'\t'], 1)),
+        b'x' => {
+            let byte = u8::try_from(number(text.get(1..3)?)?).ok()?;
+            (!byte.is_ascii() || byte.is_ascii_control()).then(|| (vec![byte], 3))
+        }
+        b'u' => {
+            let (digits, _) = text.strip_prefix("u{")?.split_once('}')?;
+            let character = char::from_u32(number(digits)?).filter(|character| !is_harmless(*character))?;
+            Some((character.to_string().into_bytes(), digits.len() + 3))
+        }
+        _ => None,
+    }
 }

@@ -42,7 +42,7 @@ impl Patterns {
 
     /// Patterns that have not matched anything so far, as the user wrote them.
     pub fn unmatched(&self) -> Vec<String> {
-        self.0.unmatched(|rule| !rule.re_includes)
+        self.0.unmatched(|rule| !rule.text.starts_with('!'))
     }
 }
 
@@ -63,6 +63,30 @@ fn rules_of(text: &str) -> Result<Vec<Rule>, FilterError> {
 #[cfg(test)]
 mod tests {
     use super::Patterns;
+
+    #[test]
+    fn a_printed_name_matches_its_file_beside_what_the_glob_matches() {
+        let cases: [(&str, &[u8], bool); 14] = [
+            ("scan [2].pdf", b"scan [2].pdf", true),
+            ("scan [2].pdf", b"scan 2.pdf", true),
+            ("/top/a [2023-01]/", b"a [2023-01]", true),
+            ("!notes", b"!notes", true),
+            ("!notes", b"notes", false),
+            (r"a\b", br"a\b", true),
+            (r"a\\b", br"a\b", true),
+            (r"ends\", br"ends\", true),
+            (r"two\nlines", b"two\nlines", true),
+            (r"/top/B\xfcro", b"B\xfcro", true),
+            (r"B\xfcro", b"B\xe4ro", false),
+            (r"a\u{202e}b", "a\u{202e}b".as_bytes(), true),
+            (r"a\x2db.mount", br"a\x2db.mount", true),
+            (r"a\x2db.mount", b"a-b.mount", false),
+        ];
+        for (pattern, name, expected) in cases {
+            let patterns = Patterns::new(&[pattern.to_owned()]).unwrap();
+            assert_eq!(patterns.matches(&[b"/top/", name].concat(), 0, true), expected, "{pattern}");
+        }
+    }
 
     #[test]
     fn a_leading_slash_is_the_snapshots_top_or_that_of_what_was_asked_for() {

@@ -223,13 +223,13 @@ fn wrong_patterns_are_refused_by_name_and_place() {
         ("!", "names nothing"),
         ("/", "names nothing"),
         ("!//", "names nothing"),
-        ("a\\", "lone backslash"),
-        ("a[\\", "lone backslash"),
-        ("[z-a]", "backwards"),
-        ("[[:wide:]]", "[:wide:]"),
-        ("[!ä]", "ASCII"),
-        ("[/]", "matches nothing"),
-        ("[a-\u{10ffff}]", "too wide"),
+        ("*\\", "lone backslash"),
+        ("*[\\", "lone backslash"),
+        ("*[z-a]", "backwards"),
+        ("*[[:wide:]]", "[:wide:]"),
+        ("*[!ä]", "ASCII"),
+        ("*[/]", "matches nothing"),
+        ("*[a-\u{10ffff}]", "too wide"),
     ] {
         let options = FilterOptions { exclude: vec![pattern.to_owned()], ..FilterOptions::default() };
         let error = Filter::new(options).unwrap_err();
@@ -237,9 +237,9 @@ fn wrong_patterns_are_refused_by_name_and_place() {
         assert!(text.contains(problem) && text.contains("exclude"), "{pattern}: {text}");
         assert_eq!(error.kind().exit_status(), 2);
     }
-    let files = vec![("list".into(), "ok\n\n[z-a]\n".to_owned())];
+    let files = vec![("list".into(), "ok\n\n*[z-a]\n".to_owned())];
     let error = Filter::new(FilterOptions { exclude_files: files, ..FilterOptions::default() }).unwrap_err();
-    assert!(error.to_string().contains("`[z-a]` (list:3)"), "{error}");
+    assert!(error.to_string().contains("`*[z-a]` (list:3)"), "{error}");
     for mark in ["", "a/b", "..", ":x"] {
         let options = FilterOptions { exclude_if_present: vec![mark.to_owned()], ..FilterOptions::default() };
         assert!(matches!(Filter::new(options), Err(FilterError::Mark { .. })), "{mark}");

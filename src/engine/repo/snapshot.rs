@@ -394,8 +394,8 @@ pub enum SnapshotError {
     #[error("there is no snapshot {spec}: {there}")]
     NoneFits { spec: String, there: String },
     /// All snapshots are newer than the requested time.
-    #[error("no snapshot is that old; the oldest is {oldest}")]
-    TooOld { oldest: String },
+    #[error("{spec}: no snapshot is that old; the oldest is {oldest}")]
+    TooOld { spec: String, oldest: String },
     /// This machine's files would be overwritten from another host's snapshot.
     #[error("{spec} is a snapshot of {host}, but this host is {own}; to use it anyway, write {full}")]
     Foreign { spec: String, host: String, own: String, full: String },

@@ -41,10 +41,12 @@ pub enum RestoreError {
     /// The snapshot does not have a requested path.
     #[error(transparent)]
     Missing(#[from] Missing),
-    #[error("nothing was restored: {}", no_match(patterns))]
+    #[error("nothing was restored: {}", no_match(patterns, excludes))]
     Nothing {
         /// The patterns that matched nothing.
         patterns: Vec<String>,
+        /// The exclude patterns that matched something.
+        excludes: Vec<String>,
     },
     #[error(transparent)]
     Pattern(#[from] FilterError),
@@ -97,9 +99,14 @@ impl RestoreError {
     }
 }
 
-fn no_match(patterns: &[String]) -> String {
-    if patterns.is_empty() {
-        return "the snapshot is empty there, or all of it is excluded".to_owned();
+fn no_match(patterns: &[String], excludes: &[String]) -> String {
+    let (patterns, excludes) = (patterns.join(" or "), excludes.join(" or "));
+    match (patterns.is_empty(), excludes.is_empty()) {
+        (true, true) => "the snapshot is empty there".to_owned(),
+        (true, false) => format!("all of it is excluded by {excludes}"),
+        (false, true) => format!("nothing in the snapshot matches {patterns}"),
+        (false, false) => {
+            format!("nothing in the snapshot matches {patterns}, unless it is excluded by {excludes}")
+        }
     }
-    format!("nothing in the snapshot matches {}", patterns.join(" or "))
 }

@@ -53,6 +53,7 @@ impl Shared<'_> {
         &self,
         step: &Step,
         instead: Option<&Action>,
+        attempt: u32,
         in_doubt: bool,
     ) -> Result<StepResult, StepError> {
         let begun = Instant::now();
@@ -73,7 +74,7 @@ impl Shared<'_> {
                 Completion::Now
             }
             Work::Action(action) if action.stage == Stage::Databases => {
-                self.load(step, instead.unwrap_or(action), in_doubt)?
+                self.load(step, instead.unwrap_or(action), attempt, in_doubt)?
             }
             Work::Action(action) => self.action(step, instead.unwrap_or(action), in_doubt)?,
         };
@@ -160,13 +161,23 @@ impl Shared<'_> {
     }
 
     /// Passes a step of a database to the executor that `database restore` uses too.
-    fn load(&self, step: &Step, action: &Action, in_doubt: bool) -> Result<Completion, StepError> {
+    fn load(
+        &self,
+        step: &Step,
+        action: &Action,
+        attempt: u32,
+        in_doubt: bool,
+    ) -> Result<Completion, StepError> {
         let (context, runner) = (self.context, self.runner(Some(step))?);
         let snapshot = runner.snapshot()?;
         let reading = files::reading(context.indexed, context.interrupt);
         let loader = Loader::new(reading, &snapshot, context.safeguards);
         if in_doubt && self.needs_decision(step, action) {
             return if loader.is_done(action, &runner)? { Ok(Completion::Already) } else { Err(doubt(step)) };
+        }
+        // Only on a running system can anybody have written since an earlier attempt.
+        if action.overwrites.is_some() && context.plan.content.target.kind == TargetKind::RunningSystem {
+            self.admit_overwrite(step, attempt, in_doubt, loader.generation(action, &runner)?)?;
         }
         // A script cannot always tell its own earlier work from somebody else's.
         let action = &mut action.clone();

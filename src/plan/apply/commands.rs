@@ -14,8 +14,10 @@ use crate::plan::files::reading;
 use crate::plan::sandbox::Confinement;
 use crate::plan::surroundings::{Inherited, Surroundings};
 use crate::repo::snapshot::{Snapshot, listing};
+use crate::sys::child::Ending;
 use crate::sys::command::{Cut, Finished, Input, Invocation};
 use crate::sys::process::with_variables;
+use crate::system::action::task::Cause;
 use crate::system::action::{CommandLine, Stdin};
 use crate::system::programs::PATH;
 
@@ -79,10 +81,11 @@ impl Runner<'_> {
     pub fn succeed(&self, command: &CommandLine) -> Result<Finished, StepError> {
         let finished = self.run(command)?;
         if command.is_accepted(&finished) {
-            Ok(finished)
-        } else {
-            Err(StepError::failed(self.shared.bound(command)?.failure(&finished)))
+            return Ok(finished);
         }
+        let cause = Some(Cause::NotChecked).filter(|cause| finished.ending == Ending::Exited(cause.status()));
+        let why = self.shared.bound(command)?.failure(&finished);
+        Err(StepError::Failed { why, needs_person: false, cause: cause.filter(|_| command.is_script()) })
     }
 
     /// The snapshot that the step reads, or the plan's first snapshot if there is no step.

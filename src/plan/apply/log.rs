@@ -53,6 +53,9 @@ pub enum Line {
         step: String,
         /// The attempt number, counted from 1.
         attempt: u32,
+        /// In a second such line of a step that replaces live data: what identified those before the attempt.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        generation: Option<String>,
     },
     Done {
         step: String,
@@ -119,6 +122,8 @@ pub struct Past {
     pub steps: BTreeMap<String, Known>,
     /// The target disks that the run has started to overwrite, keyed by name.
     pub disks: BTreeMap<String, BegunDisk>,
+    /// What identified the live data before the last attempt of each step that replaces them.
+    pub generations: BTreeMap<String, String>,
     pub observations: Vec<Observation>,
     /// The steps that could not restore every entry exactly.
     pub incomplete: BTreeMap<String, Option<String>>,
@@ -162,7 +167,10 @@ impl Past {
             Line::WarmUp { .. } => {}
             Line::Warm { waited_seconds } => self.warm_up_seconds += waited_seconds,
             Line::Overwriting { disk, begun } => drop(self.disks.insert(disk, begun)),
-            Line::Intent { step, attempt } => {
+            Line::Intent { step, generation: Some(generation), .. } => {
+                _ = self.generations.insert(step, generation)
+            }
+            Line::Intent { step, attempt, generation: None } => {
                 let known = self.steps.entry(step).or_default();
                 (known.in_doubt, known.attempts, known.begun) = (true, attempt, Some(time));
                 known.done = None;
@@ -240,7 +248,7 @@ mod tests {
         let step = || "partition:disk0".to_owned();
         let lines = [
             Line::Begin { plan: "p".into(), run: "r".into(), tool: "0".into(), once: None },
-            Line::Intent { step: step(), attempt: 1 },
+            Line::Intent { step: step(), attempt: 1, generation: None },
             Line::Failed { step: step(), attempt: 1, seconds: 0.0, why: "mounted at /x".into() },
             Line::Done { step: step(), how: Completion::Assumed, seconds: 0.0, observation: None },
         ];

@@ -168,7 +168,7 @@ impl Schedule<'_> {
         progress: &mut Progress,
     ) -> Result<(), PlanError> {
         let in_doubt = attempt == 1 && progress.known.get(&step.id).is_some_and(|known| known.in_doubt);
-        self.shared.note(&Line::Intent { step: step.id.clone(), attempt })?;
+        self.shared.note(&Line::Intent { step: step.id.clone(), attempt, generation: None })?;
         progress.times.insert(step.id.clone(), (self.begun.elapsed().as_secs_f64(), f64::NAN));
         self.context.operator.begun(step, attempt);
         let sender = sender.clone();
@@ -178,7 +178,7 @@ impl Schedule<'_> {
             let acted = if self.wait(delay) {
                 let begun = Instant::now();
                 let began = self.begun.elapsed().as_secs_f64();
-                let acted = self.shared.act(step, instead.as_ref(), in_doubt);
+                let acted = self.shared.act(step, instead.as_ref(), attempt, in_doubt);
                 (began, begun.elapsed().as_secs_f64(), acted)
             } else {
                 (self.begun.elapsed().as_secs_f64(), 0.0, Err(StepError::Interrupted))

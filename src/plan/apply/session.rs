@@ -132,6 +132,7 @@ impl<'a> Session<'a> {
             attached: Mutex::default(),
             begun_disks: Mutex::new(self.past.disks.clone()),
             incomplete: Mutex::default(),
+            generations: Mutex::new(self.past.generations.clone()),
             repeat,
             journal: self.journal.clone(),
         };

@@ -276,7 +276,8 @@ fn make(
     others: &[Step],
 ) -> Result<Vec<Step>, PlanError> {
     if let Some(action) = &component_context.component.action {
-        return Ok(vec![component_context.action(action.clone(), component_context.after.clone())]);
+        let step = component_context.action(action.clone(), component_context.after.clone());
+        return Ok(vec![Step { after: action.after.clone(), ..step }]);
     }
     match component_context.component.kind.as_str() {
         "files" => Ok(vec![component_context.files()]),

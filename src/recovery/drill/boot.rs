@@ -19,7 +19,7 @@ use crate::rescue;
 use crate::rescue::disks::{BOOT, Original, has_machine};
 use crate::rescue::error::RescueError;
 use crate::rescue::jobs::{Job, jobs};
-use crate::rescue::record::{Rehearsal, Verdict};
+use crate::rescue::record::{Finding, Rehearsal, Verdict};
 use crate::rescue::whole::name_of;
 use crate::system::capture::contribute::BootWishes;
 use crate::text::escape;
@@ -56,12 +56,8 @@ pub fn rehearse(
             saved::start(rehearsing, &disks, &limits, &place, &mut rehearsal)?;
         }
         if !request.check.is_empty() {
-            rehearsal.find(
-                Verdict::Partial,
-                BOOT,
-                "--check",
-                "no command can be run inside a saved disk".to_owned(),
-            );
+            let why = "no command can be run inside a saved disk";
+            rehearsal.add(Finding::new(Verdict::Partial, BOOT, "--check", why).not_checked(true));
         }
         release(rehearsal.target.as_ref());
         rehearsals.push(rehearsal);
@@ -97,6 +93,7 @@ pub fn rehearse(
             .hint("that takes a backup of / with --system, or of a disk; see `lifeboat man rebuild`"));
     } else if !passed.is_empty() {
         context.output.warning(&format!("not drilled, because there is nothing to boot in them: {passed}"));
+        rehearsals[0].skip(passed, "there is nothing to boot");
     }
     Ok(rehearsals)
 }

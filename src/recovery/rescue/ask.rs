@@ -17,7 +17,7 @@ use crate::health::kind::Kind;
 use crate::health::roster::{Entry, State};
 use crate::oversight::health;
 use crate::plan::build::BARE_METAL_ROOT;
-use crate::recovery::rescue::Request;
+use crate::recovery::rescue::{Request, unhealthy};
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::describe;
@@ -73,6 +73,17 @@ pub fn ask(
     let typed = request.before.as_ref().map(|text| time_of(text, named, &snapshot_list, now)).transpose()?;
     let before = typed.or(begun.and_then(|rescue| rescue.before));
     let mut doubts = Vec::new();
+    // If `--before` leaves nothing, that is named instead of a repository or a host without snapshots.
+    let too_new = before.map(|time| begun_after(&snapshot_list, time)).unwrap_or_default();
+    let option = before.map(|time| format!("--before {}", format::rfc3339(time))).unwrap_or_default();
+    let none_that_old = |name: Option<&String>| {
+        let oldest = too_new.iter().find(|one| name.is_none_or(|name| is_selected(name, one)))?;
+        let whose = name.map(|name| format!(" of {name}")).unwrap_or_default();
+        Some(
+            Failure::usage(format!("no snapshot{whose} matches {option}"))
+                .hint(format!("the oldest is {}", describe(oldest))),
+        )
+    };
     if let Some(time) = before {
         snapshot_list.read_dates(repository.client(), repository.keyring())?;
         doubts = leave_later(&mut snapshot_list, time);
@@ -108,8 +119,11 @@ pub fn ask(
     let newest = snapshot_list.newest_of_each(now);
     let there: BTreeSet<String> = newest.iter().map(|one| host_of(one)).collect();
     if there.is_empty() {
-        return Err(Failure::usage("the repository has no snapshots, so there is nothing to bring back")
-            .hint("if they were deleted, see `lifeboat recover`"));
+        let which = if snapshot_list.unreadable.is_empty() { "snapshots" } else { "readable snapshots" };
+        return Err(none_that_old(None).unwrap_or_else(|| {
+            Failure::usage(format!("the repository has no {which}, so there is nothing to bring back"))
+                .hint("if they were deleted, see `lifeboat recover`")
+        }));
     }
     let mut names = request.names.clone();
     if names.is_empty() && there.len() > 1 && request.target.is_none() && request.to_disk.is_empty() {
@@ -118,8 +132,10 @@ pub fn ask(
     let unknown = names.iter().find(|name| !newest.iter().any(|one| is_selected(name, one)));
     if let Some(name) = unknown {
         let there: Vec<String> = newest.iter().map(|one| name_of(one)).collect();
-        return Err(Failure::usage(format!("no job or host is called {}", escape::text(name)))
-            .hint(format!("there are snapshots of {}", there.join(", "))));
+        return Err(none_that_old(Some(name)).unwrap_or_else(|| {
+            Failure::usage(format!("no job or host is called {}", escape::text(name)))
+                .hint(format!("there are snapshots of {}", there.join(", ")))
+        }));
     }
     let target = match &request.target {
         Some(target) => absolute(target),
@@ -165,8 +181,25 @@ pub fn ask(
     }
     leave_given_up(&names, request.before.is_none(), context, repository, &mut snapshot_list);
     tell(&names, &snapshot_list);
+    let is_named = |one: &Snapshot| names.is_empty() || names.iter().any(|name| is_selected(name, one));
+    let left: BTreeSet<String> = snapshot_list.snapshots.iter().map(name_of).collect();
+    let later = BTreeSet::from_iter(too_new.iter().filter(|one| is_named(one)).map(name_of));
+    for name in later.difference(&left) {
+        context.output.warning(&format!("no snapshot of {name} matches {option}, so it is not restored"));
+    }
+    if before.is_none() && target == Path::new("/") {
+        let mut newest = snapshot_list.newest_of_each(now);
+        newest.retain(|one| is_named(one));
+        unhealthy::offer_healthy(&newest, &snapshot_list, request.replace, context)?;
+    }
     let missing = missing_of(&names, context, repository, &snapshot_list)?;
     Ok(Asked { snapshot_list, missing, names, target, disks: request.to_disk.clone(), before })
+}
+
+/// The first snapshot of each job that has none until `time`, oldest first.
+fn begun_after(list: &SnapshotList, time: Timestamp) -> Vec<Snapshot> {
+    let mut seen = BTreeSet::new();
+    list.snapshots.iter().filter(|one| seen.insert(series(one)) && one.time > time).cloned().collect()
 }
 
 /// The last recent mass change in the job of `newest`: its marked snapshot, and a time that chooses the last sound one.

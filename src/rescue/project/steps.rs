@@ -11,6 +11,8 @@ use crate::system::container::record::{DIRECTORY, KIND, Record, SavedImage};
 use crate::system::model::containers::Container;
 
 const SCRIPT: &str = include_str!("steps.sh");
+/// The id of the action that has a database server read its files.
+pub const EXAMINE: &str = "examine";
 
 /// How this machine gets an image.
 #[derive(PartialEq, Eq)]

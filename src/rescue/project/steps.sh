@@ -233,26 +233,6 @@ expect_within() {
   case $(readlink -m -- "$2") in "$(readlink -e -- "$1")"/*) ;; *) fail "${2#"$1"} leads out of the restored files" ;; esac
 }
 
-# examine CONTAINER SCRIPT
-examine() {
-  "$runtime" exec "$1" sh -c : > /dev/null 2>&1 || return 0
-  said=$("$runtime" exec "$1" sh -c "$2" 2>&1) && return
-  [ -n "$said" ] || fail "${1#lifeboat-*-} has ended while its tables were read: $(said_by "$1")"
-  fail "the data of ${1#lifeboat-*-} are damaged: $(echo "$said" | tr '\n\t' '  ')"
-}
-
-# examine_sqlite ROOT DIRECTORY...: a file may need modules that only its application has, which is no damage.
-examine_sqlite() {
-  root=$1
-  shift
-  command -v sqlite3 > /dev/null || return 0
-  find "$@" -type f -size +0 \( -name '*.db' -o -name '*.sqlite' -o -name '*.sqlite3' \) | while IFS= read -r file; do
-    [ "$(head -c 15 -- "$file" | tr -d '\0')" = 'SQLite format 3' ] || continue
-    said=$(sqlite3 "$file" 'PRAGMA quick_check(1)' 2>&1 < /dev/null | tr '\n' ' ')
-    case $said in *'disk image is malformed'* | '*** in database'*) fail "${file#"$root"} is damaged: $said" ;; esac
-  done
-}
-
 # end_copy DIRECTORY IMAGE...: removes the copy with that label, those of killed drills, and the images that it brought.
 end_copy() {
   own=$1

@@ -4,7 +4,8 @@
 //! the one place that writes and reads those ids, and that knows what the scripts' exit statuses mean.
 
 /// Begins a script that reports a [`Cause`], as in `exit "$DIFFERS"`.
-pub const STATUSES: &str = "EXISTS=71 DIFFERS=72 TABLE_ABSENT=73 FLAWED=74 OLD_PROGRAMS=75 NO_EXTENSION=76\n";
+pub const STATUSES: &str =
+    "EXISTS=71 DIFFERS=72 TABLE_ABSENT=73 FLAWED=74 OLD_PROGRAMS=75 NO_EXTENSION=76 NOT_CHECKED=77\n";
 
 /// Begins a line on standard error that the user is to see although the command has succeeded.
 pub const REMARK: &str = "remark: ";
@@ -59,6 +60,8 @@ pub enum Cause {
     OldPrograms,
     /// Like `Flawed`, where the server lacks an extension.
     NoExtension,
+    /// A check could not run, which says nothing about the data.
+    NotChecked,
 }
 
 impl Cause {
@@ -71,6 +74,7 @@ impl Cause {
             74 => Some(Cause::Flawed),
             75 => Some(Cause::OldPrograms),
             76 => Some(Cause::NoExtension),
+            77 => Some(Cause::NotChecked),
             // The shell's own status for a program that it cannot find.
             127 => Some(Cause::NotInstalled),
             _ => None,

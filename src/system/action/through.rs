@@ -1,4 +1,4 @@
-//! What happens to a dump of MySQL or MariaDB on its way to the client; `database::mysql::through` does it.
+//! What happens to a dump on its way to the client. `database::mysql::through` does it, except for PostgreSQL's roles.
 
 use std::collections::BTreeMap;
 
@@ -29,6 +29,16 @@ impl Scope {
     pub fn has(&self, table: &str) -> bool {
         self.is_whole() || self.tables.iter().any(|one| one == table)
     }
+}
+
+/// How to recognise the server that a dump came from.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Origin {
+    /// What the backup has recorded to identify it.
+    pub id: Option<String>,
+    /// Whether to assume that server where the ids cannot be compared.
+    pub is_assumed: bool,
 }
 
 /// Creates the programs of a database beside its loaded tables, to see whether the server takes them.
@@ -81,8 +91,14 @@ pub enum Through {
     StandIns,
     /// The command is a client that goes on after errors, and prints them with its rows.
     Trial(Trial),
-    /// The grants on single tables.
+    /// In plans of earlier releases: the grants on single tables.
     Grants(Scope),
+    /// Prints the definers of the programs. The command is not run.
+    Definers(Scope),
+    /// Only the accounts that these databases need, with their grants.
+    NeededUsers { scopes: Vec<Scope>, origin: Origin },
+    /// The same for the roles of PostgreSQL.
+    NeededRoles,
     /// The command is a client, which is asked for the loaded rows.
     Comparison(Staging),
 }
@@ -102,6 +118,8 @@ impl Through {
             Through::StandIns => "only routines, and stand-ins for views",
             Through::Trial(_) => "changed to refer to the temporary databases",
             Through::Grants(_) => "only the grants on the tables",
+            Through::Definers(_) => "only the definers, without starting",
+            Through::NeededUsers { .. } | Through::NeededRoles => "only the accounts that are needed",
             Through::Comparison { .. } => "checksums, compared with the rows from",
         }
     }

@@ -104,7 +104,11 @@ impl SystemContributor {
 pub fn lacks_disks(storage: &Storage, root: &Path) -> bool {
     storage.devices.is_empty()
         && storage.mounts.iter().any(|one| one.target == "/" && one.source.starts_with("/dev/"))
-        && !CONTAINER_MARKS.iter().any(|mark| root.join(mark).exists())
+        && !is_container(root)
+}
+
+pub fn is_container(root: &Path) -> bool {
+    CONTAINER_MARKS.iter().any(|mark| root.join(mark).exists())
 }
 
 impl Contributor for SystemContributor {
@@ -150,6 +154,7 @@ impl Contributor for SystemContributor {
                 |why: &RebuildError| format!("the machine cannot be rebuilt from this snapshot: {why}");
             match obstacle(state) {
                 Some(why @ RebuildError::NotCaptured { .. }) => sink.lack(&told(&why)),
+                Some(RebuildError::RootType { .. }) if is_container(&self.options.root) => {}
                 // No later backup would be better.
                 Some(why) => sink.warn(&told(&why)),
                 None => {}

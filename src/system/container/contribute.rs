@@ -8,7 +8,9 @@ use crate::repo::snapshot::attachment::{
 };
 use crate::sys::command::Invocation;
 use crate::sys::dialogue::Dialogue;
-use crate::system::container::record::{Backing, CAVEAT, DIRECTORY, FILE_NAME, KIND, RESOLVED_NAME, Record};
+use crate::system::container::record::{
+    Backing, CAVEAT, DIRECTORY, FAULTS, FILE_NAME, KIND, RESOLVED_NAME, Record,
+};
 
 #[derive(Clone, Debug)]
 pub struct ProjectContributor {
@@ -31,11 +33,15 @@ impl Contributor for ProjectContributor {
         let titles: Vec<String> = volumes.map(|volume| self.record.title(volume)).collect();
         let caveat = (!titles.is_empty()).then(|| (CAVEAT.to_owned(), titles.join(", ")));
         let instant = self.instant.as_ref().map(|dumps| (INSTANT.to_owned(), dumps.join("\n")));
+        let containers = self.record.containers.iter();
+        let faults = containers.filter_map(|one| Some(format!("{} {}", one.service(), one.fault.as_ref()?)));
+        let faults =
+            Some((FAULTS.to_owned(), Vec::from_iter(faults).join("\n"))).filter(|(_, text)| !text.is_empty());
         Attachment {
             kind: KIND.to_owned(),
             name: self.record.name.clone(),
             path: DIRECTORY.to_owned(),
-            details: caveat.into_iter().chain(instant).collect(),
+            details: caveat.into_iter().chain(instant).chain(faults).collect(),
             ..Attachment::default()
         }
     }

@@ -19,6 +19,8 @@ pub const FILE_NAME: &str = "project.json";
 pub const RESOLVED_NAME: &str = "compose.yml";
 /// The attachment's detail with a sentence about volumes that files alone do not bring back.
 pub const CAVEAT: &str = "volumes";
+/// The attachment's detail with a line for each service that was not healthy, as in `web kept restarting`.
+pub const FAULTS: &str = "faults";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {

@@ -4,9 +4,15 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use crate::base::time::{Clock as _, Timestamp};
+use crate::sys::clock::SystemClock;
 use crate::system::model::Sensitive;
 use crate::system::model::containers::{Container, ContainerMount, ContainerNetwork, Image, Volume};
 use crate::system::parse::{json, text};
+
+/// A container that was restarted this often, and last within this time, is caught between two crashes.
+const CRASH_LOOP_RESTARTS: u64 = 3;
+const CRASH_LOOP_SECONDS: i64 = 60;
 
 const NOTHING: &Value = &Value::Null;
 
@@ -50,6 +56,7 @@ fn container(item: &Value) -> Option<Container> {
         is_running: json::flag(below(item, "State"), "Running"),
         is_paused: json::flag(below(item, "State"), "Paused"),
         has_health_check: json::text(below(below(item, "State"), "Health"), "Status").is_some(),
+        fault: fault(item, SystemClock.now()),
         restart,
         entrypoint: words(config, "Entrypoint"),
         command: words(config, "Cmd"),
@@ -67,6 +74,29 @@ fn container(item: &Value) -> Option<Container> {
         capabilities_dropped: sorted(json::texts(host, "CapDrop")),
         devices: sorted(devices.collect()),
     })
+}
+
+/// What is wrong with the container `item` at `now`. One that somebody has stopped, or that has done its work, is well.
+fn fault(item: &Value, now: Timestamp) -> Option<String> {
+    let state = below(item, "State");
+    let status = below(state, "ExitCode").as_i64().unwrap_or(0);
+    let started =
+        json::text(state, "StartedAt").and_then(|text| chrono::DateTime::parse_from_rfc3339(&text).ok());
+    let is_young = started.is_some_and(|time| now.seconds - time.timestamp() < CRASH_LOOP_SECONDS);
+    let is_unhealthy = |name: &&str| json::text(below(state, name), "Status").as_deref() == Some("unhealthy");
+    // A signal gives a status above 128, and `stop` sends one.
+    let has_failed = (1..128).contains(&status)
+        || [132, 134, 135, 139].contains(&status)
+        || json::flag(state, "OOMKilled");
+    if json::flag(state, "Restarting")
+        || is_young && below(item, "RestartCount").as_u64() >= Some(CRASH_LOOP_RESTARTS)
+    {
+        Some("kept restarting".into())
+    } else if json::flag(state, "Running") {
+        ["Health", "Healthcheck"].iter().any(is_unhealthy).then(|| "failed its health check".into())
+    } else {
+        has_failed.then(|| format!("had exited with status {status}"))
+    }
 }
 
 /// Adds the `sha256:` prefix, which podman omits.
@@ -164,6 +194,31 @@ pub fn parse_networks(output: &str) -> Option<Vec<ContainerNetwork>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_container_has_a_fault_if_it_crashes_or_is_unhealthy_but_not_if_it_was_stopped() {
+        let now = Timestamp { seconds: 1_000_000_010, nanos: 0 };
+        let (young, old) =
+            (r#""StartedAt": "2001-09-09T01:46:40.5Z""#, r#""StartedAt": "2001-01-01T00:00:00Z""#);
+        for (state, restarts, expected) in [
+            (r#""Running": true, "Restarting": true"#.to_owned(), 1, Some("kept restarting")),
+            (format!(r#""Running": true, {young}"#), 40, Some("kept restarting")),
+            (format!(r#""Running": true, {young}"#), 1, None),
+            (format!(r#""Running": true, {old}"#), 40, None),
+            (
+                r#""Running": true, "Health": {"Status": "unhealthy"}"#.to_owned(),
+                0,
+                Some("failed its health check"),
+            ),
+            (r#""ExitCode": 1"#.to_owned(), 0, Some("had exited with status 1")),
+            (r#""ExitCode": 137, "Health": {"Status": "unhealthy"}"#.to_owned(), 0, None),
+            (r#""ExitCode": 0"#.to_owned(), 0, None),
+        ] {
+            let item =
+                serde_json::from_str(&format!(r#"{{"State": {{{state}}}, "RestartCount": {restarts}}}"#));
+            assert_eq!(fault(&item.unwrap(), now).as_deref(), expected, "{state}");
+        }
+    }
 
     #[test]
     fn a_container_is_read_whole_and_its_variables_stay_hidden() {

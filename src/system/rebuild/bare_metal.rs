@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::system::action::{DiskIdentity, Place, TargetDisk};
 use crate::system::model::SystemState;
+use crate::system::model::storage::mounts::Keeping;
 use crate::system::model::storage::{Device, DeviceKind, Disk, Storage};
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::request::{BareMetal, Mapped, Options, Rebuild};
@@ -32,9 +33,21 @@ pub fn plan(asked: &BareMetal<'_>) -> Result<Rebuild, RebuildError> {
     Ok(rebuild)
 }
 
+/// The obstacle if `/` lies on the machine's own disks, but on no device that a rebuild could make, as with ZFS.
+pub fn obstacle_of_root(storage: &Storage) -> Option<RebuildError> {
+    let root = storage.mounts.iter().rfind(|mount| mount.target == "/")?;
+    // A path below /dev that lsblk has not listed is reported as disks that were not captured.
+    let is_pooled =
+        root.device.is_none() && root.keeping() == Keeping::Own && !root.source.starts_with("/dev/");
+    is_pooled.then(|| RebuildError::RootType { fs_type: root.fs_type.clone() })
+}
+
 /// Why no rebuild could be planned even on disks like the machine's own. `None` too if `/` is on no disk.
 pub fn obstacle(state: &SystemState) -> Option<RebuildError> {
     let storage = &state.storage;
+    if let Some(obstacle) = obstacle_of_root(storage) {
+        return Some(obstacle);
+    }
     let root = storage.mounts.iter().rfind(|mount| mount.target == "/")?.device.as_ref()?;
     let used = storage.fstab.iter().flat_map(|entry| &entry.device).chain([root]);
     let keys: BTreeSet<String> = used.flat_map(|key| storage.disks_below(key)).collect();

@@ -42,6 +42,10 @@ pub enum RebuildError {
     )]
     Unknown { device: String, what: String },
     #[error(
+        "/ is on {fs_type}, which lifeboat cannot recreate; install the system again, and then use `rescue --target /`"
+    )]
+    RootType { fs_type: String },
+    #[error(
         "the volume {volume} is of the type {segment_type}, which can be recreated only from LVM's own \
          backup of its group, on disks that are not smaller"
     )]

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use crate::app::context::Context;
 use crate::app::exit::CommandResult;
+use crate::base::check::CheckRecord;
 use crate::base::error_kind::ErrorKind;
 use crate::maintain::check::report::{CheckReport, Severity};
 use crate::notify::alarm::advice;
@@ -45,12 +46,11 @@ pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> C
             let _ = writeln!(text, "    {}", escape::text(&finding.advice));
         }
     }
-    for remark in
-        report.unchecked.iter().map(|what| format!("not checked: {what}")).chain(report.remarks.clone())
-    {
-        if !context.output.quiet {
-            let _ = writeln!(text, "{}", escape::text(&remark));
-        }
+    let is_shown =
+        |check: &&CheckRecord| check.is_not_checked() && (check.is_required || !context.output.quiet);
+    let remarks = report.remarks.iter().filter(|_| !context.output.quiet).cloned();
+    for line in report.checks.iter().filter(is_shown).map(CheckRecord::to_string).chain(remarks) {
+        let _ = writeln!(text, "{}", escape::text(&line));
     }
     let counts = &report.counts;
     if counts.unprotected_objects > 0 && !context.output.quiet {
@@ -74,6 +74,8 @@ pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> C
         let _ = writeln!(text, "{}", of_names(report));
     } else if report.withheld.is_some() {
         let _ = writeln!(text, "not all snapshots could be checked; no damage found in the rest\n{looked}");
+    } else if report.is_partial() {
+        let _ = writeln!(text, "not everything was checked; no damage found in the rest\n{looked}");
     } else if !context.output.quiet {
         let away =
             if away.is_empty() { String::new() } else { format!("; not compared: {}", away.join(", ")) };

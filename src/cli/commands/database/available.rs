@@ -18,6 +18,7 @@ use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::repo::snapshot::engine::Engine;
 use crate::repo::wal::base::has_window;
 use crate::system::action::CommandLine;
+use crate::text::escape;
 use crate::text::format;
 use crate::text::table::Table;
 
@@ -83,7 +84,10 @@ pub fn show(filter: &FilterArgs, opened: &Opened<'_>, context: &Context) -> Comm
         return context.output.document(&object! { schema: "lifeboat.database-dumps/1", dumps });
     }
     if dumps.is_empty() {
-        context.output.note("no snapshot has a complete database dump; [[job.NAME.database]] makes them");
+        let chosen = if filter.is_empty() { String::new() } else { format!(" of{}", filter.filter()) };
+        let text =
+            format!("no snapshot{chosen} has a complete database dump; [[job.NAME.database]] makes them");
+        context.output.note(&escape::text(&text));
         return Ok(Outcome::Done);
     }
     let mut table = Table::of("NAME  ENGINE  SNAPSHOT  TAKEN  #SIZE  #DUMPS  RESTORED BY");

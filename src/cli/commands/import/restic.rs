@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::app::choosing::time_options;
 use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure};
 use crate::app::opening;
@@ -16,6 +17,7 @@ use crate::remake::import::restic::listing::{Listing, Original};
 use crate::remake::import::restic::{Importer, unreadable};
 use crate::repo::layout::host_for_key;
 use crate::repo::open::Repository;
+use crate::repo::snapshot::choose::name::Filter;
 use crate::settings::values::{parse_end, parse_time};
 use crate::sys::clock::SystemClock;
 use crate::sys::file::absolute;
@@ -203,7 +205,14 @@ fn choose<'l>(args: &Args, listing: &'l Listing) -> Result<Vec<&'l Original>, Fa
         }
     }
     if chosen.is_empty() && named.is_empty() && !listing.snapshots.is_empty() {
-        return refuse("no snapshot of restic matches".into());
+        let filter = Filter {
+            hosts: args.host.clone(),
+            tags: args.tag.clone(),
+            paths: args.path.clone(),
+            ..Filter::default()
+        };
+        let period = time_options([("--since", args.since), ("--until", args.until)]);
+        return refuse(format!("no snapshot of restic matches{filter}{period}"));
     }
     chosen.retain(|one| named.is_empty() || named.contains(&one.id));
     Ok(chosen)

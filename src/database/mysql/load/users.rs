@@ -1,27 +1,34 @@
 //! Restores the users of a dump, and those grants that concern what is being restored.
 
+use crate::database::mysql::needed_users::SERVER_ID;
 use crate::database::mysql::quoted;
 use crate::database::restore::{Restore, Stages};
 use crate::repo::snapshot::attachment::AttachedFile;
-use crate::system::action::CommandLine;
-use crate::system::action::through::Through;
+use crate::system::action::through::{Scope, Through};
+use crate::system::action::{CommandLine, Stdout};
 
 impl Restore<'_> {
     /// The commands that restore users and grants. A copy under another name gets none of its original's, and the
     /// rights on a database that is not restored stay as they are.
     pub(super) fn mysql_users(&self, file: &AttachedFile, stages: &[Stages]) -> Option<Vec<CommandLine>> {
-        let stdin = self.entry(&file.path);
-        let others =
-            self.files("dump").filter(|dump| stages.iter().all(|stage| stage.source != dump.subject));
-        let others: Vec<String> = others.flat_map(|dump| in_grants(&dump.subject)).collect();
-        match stages.first().map(|stage| self.scope(stage)) {
-            Some(scope) if scope.is_renamed() => None,
-            Some(scope) if !scope.is_whole() => {
-                let command = self.with_client(&self.reporting(), &[], None, stdin);
-                Some(vec![CommandLine { through: Some(Through::Grants(scope)), ..command }])
-            }
-            _ => Some(vec![self.passing(file, Through::Users { without: others })]),
+        let scopes: Vec<Scope> = stages.iter().map(|stage| self.scope(stage)).collect();
+        if scopes.iter().any(Scope::is_renamed) {
+            return None;
         }
+        if !self.is_selection() {
+            let others =
+                self.files("dump").filter(|dump| scopes.iter().all(|scope| scope.from != dump.subject));
+            let without = others.flat_map(|dump| in_grants(&dump.subject)).collect();
+            return Some(vec![self.passing(file, Through::Users { without })]);
+        }
+        let definers = |programs: &AttachedFile| {
+            let scope = scopes.iter().find(|scope| scope.from == programs.subject)?;
+            let command = self.passing(programs, Through::Definers(scope.clone()));
+            Some(CommandLine { stdout: Stdout::Accounts, ..command })
+        };
+        let mut commands: Vec<CommandLine> = self.files("programs").filter_map(definers).collect();
+        commands.push(self.passing(file, Through::NeededUsers { scopes, origin: self.origin(SERVER_ID) }));
+        Some(commands)
     }
 }
 

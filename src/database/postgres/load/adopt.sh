@@ -31,7 +31,6 @@ possible() {
 }
 
 tell_of_adoption() {
-  listed() { printf '%s\n' "$1" | awk '{ printf "%s%s", (NR > 1 ? ", " : ""), $0 }'; }
   [ -z "$strangers" ] || remark "the restoring account now owns what belonged to these roles, because it may not act for them: $(listed "$strangers")"
   [ -z "$absent" ] || remark "the server lacks these roles, and the account may not create them, so their grants are left out: $(listed "$absent")"
 }

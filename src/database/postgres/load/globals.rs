@@ -1,14 +1,16 @@
 //! The actions for what belongs to a whole PostgreSQL server: roles and tablespaces.
 
-use crate::database::postgres::load::{COMMON, MAKE_ROLES};
+use crate::database::postgres::load::{COMMON, DESCRIBE, MAKE_ROLES, flag};
 use crate::database::postgres::roles::KEPT;
 use crate::database::restore::Restore;
 use crate::repo::snapshot::attachment::AttachedFile;
 use crate::system::action::task::Task;
-use crate::system::action::{Action, CommandLine};
+use crate::system::action::through::{Origin, Through};
+use crate::system::action::{Action, CommandLine, Stdout};
 use crate::system::script::script;
 
 const ROLES: &str = include_str!("roles.sh");
+const NEEDED_ROLES: &str = include_str!("globals/needed_roles.sh");
 
 /// Runs the roles file on standard input. Fails and prints the warnings if existing roles differ. The file
 /// is stored, and its warnings have nothing but `$1` to be known by. It compares by trying, which only a superuser can.
@@ -26,15 +28,36 @@ impl Restore<'_> {
         CommandLine { stdin: self.entry(&file.path), ..command }
     }
 
-    /// Creates the roles and tablespaces that the server lacks.
-    pub(super) fn postgres_globals(&self) -> Vec<Action> {
-        let roles = self.files("globals").next().map(|file| {
-            // A copy or a table must not bring back the logins and memberships that its server has given up.
-            let own = self.attachment.details.get("system_identifier").filter(|_| self.is_beside());
-            let command = self.reading(file, self.on_server(&[ROLES], &[own.map_or("", String::as_str)]));
-            let title = "create the roles that the server lacks";
-            self.action(Task::Roles, title.into(), &[Task::Begin], vec![command])
-        });
+    /// Creates the roles in `file` that the server lacks: all of them, or those that a selection of `dumps` needs.
+    fn postgres_roles(&self, file: &AttachedFile, dumps: &[&AttachedFile]) -> Action {
+        let Origin { id, is_assumed } = self.origin("system_identifier");
+        let words = [flag(self.is_selection()), id.as_deref().unwrap_or_default(), flag(is_assumed)];
+        let create = self.reading(file, self.on_server(&[MAKE_ROLES, ROLES], &words));
+        if !self.is_selection() {
+            return self.action(
+                Task::Roles,
+                "create the roles that the server lacks".into(),
+                &[Task::Begin],
+                vec![create],
+            );
+        }
+        let needs = |dump: &&AttachedFile| CommandLine {
+            stdout: Stdout::Accounts,
+            ..self.on_dump(dump, &[MAKE_ROLES, DESCRIBE, NEEDED_ROLES], &[])
+        };
+        let create = CommandLine { through: Some(Through::NeededRoles), ..create };
+        let title = "create the roles that are needed, unless the dump is of this server";
+        self.action(
+            Task::Roles,
+            title.into(),
+            &[Task::Begin],
+            dumps.iter().map(needs).chain([create]).collect(),
+        )
+    }
+
+    /// Creates the roles and tablespaces that the server lacks for `dumps`.
+    pub(super) fn postgres_globals(&self, dumps: &[&AttachedFile]) -> Vec<Action> {
+        let roles = self.files("globals").next().map(|file| self.postgres_roles(file, dumps));
         let spaces = self.files("tablespaces").next().filter(|_| !self.target.is_rehearsal()).map(|file| {
             let mut commands = Vec::new();
             if self.target.host.is_none() {
@@ -52,7 +75,7 @@ impl Restore<'_> {
     /// Fails if existing roles differ from the dump. A rehearsal's server has no roles of its own.
     pub(super) fn postgres_kept(&self) -> Option<Action> {
         let file =
-            self.files("globals").next().filter(|_| !self.target.is_rehearsal() && !self.is_beside())?;
+            self.files("globals").next().filter(|_| !self.target.is_rehearsal() && !self.is_selection())?;
         let command = self.reading(file, self.on_server(&[KEPT_ROLES], &[KEPT]));
         let title = "give existing roles the rights and settings of the dump";
         Some(self.action(Task::RolesKept, title.into(), &[Task::Roles], vec![command]))

@@ -1,12 +1,16 @@
 # shellcheck shell=sh disable=SC2034,SC2154
-# Runs the file of roles on standard input; a role that fails holds back no other. Nothing is done on the server
-# whose system identifier is $1.
+# Runs the file of roles on standard input; a role that fails holds back no other.
+#
+# With $1, the file has only the roles that some databases need. Nothing is then done on the dump's own server, which may have
+# dropped them on purpose: the load creates them without login. $2 is its system identifier; failing that, $3 says to assume it.
 #
 # Since version 16, whoever grants a membership must hold it with ADMIN OPTION, or be the first superuser. So the
 # grants are repeated until their order is right. One that still fails is made in our own name.
-if [ -n "$1" ] &&
-  [ "$(sql "$lobby" -c 'SELECT system_identifier FROM pg_control_system()' 2> /dev/null)" = "$1" ]; then
-  exit 0
+roles() { sql "$lobby" -c 'SELECT quote_ident(rolname) FROM pg_roles ORDER BY 1'; }
+if [ -n "$1" ]; then
+  here=$(sql "$lobby" -c 'SELECT system_identifier FROM pg_control_system()' 2> /dev/null)
+  if [ -n "$here" ] && [ -n "$2" ]; then [ "$here" != "$2" ]; else [ -z "$3" ]; fi || exit 0
+  earlier=$(roles) || exit 1
 fi
 # Each load names the roles that it needs and cannot create.
 [ "$(sql "$lobby" -c 'SELECT rolsuper OR rolcreaterole FROM pg_roles WHERE rolname = current_user')" != f ] || {
@@ -38,5 +42,8 @@ for own in 'ADMIN OPTION' '^' ''; do
   done
   [ -z "$own" ] || grants=$(printf '%s\n' "$grants" | sed "/$own/s/$BY/;/")
 done
+made=$([ -z "$1" ] || roles | grep -vxF -e "$earlier")
+[ -z "$made" ] || [ -n "${IS_REHEARSAL:-}" ] ||
+  remark "these roles were created as the backup has them, with their passwords: $(listed "$made")"
 errors=$(printf '%s\n' "$errors" ${grants:+"$said"} | sed -e '/^$/d' -e 's/^psql:<stdin>:[0-9]*: //')
 [ -z "$errors" ] || fail 1 "$errors"

@@ -1,7 +1,11 @@
 # shellcheck shell=sh
 found=$("$@" 2>&1)
 case $?:$found in
-  0:ok | *'no such '* | *'unknown function'* | *tokenizer* | *'vtable constructor'* | *'SQL logic error'*) exit 0 ;;
+  0:ok) exit 0 ;;
+  *'no such '* | *'unknown function'* | *tokenizer* | *'vtable constructor'* | *'SQL logic error'*)
+    echo "remark: the integrity of the copy was not checked, because that needs its application's own code" >&2
+    exit 0
+    ;;
   12[67]:*) status=127 ;;
   *) status=$FLAWED ;;
 esac

@@ -33,7 +33,7 @@ pub fn check_snapshots(
                 check_segments_of(snapshot, &published.sessions, &key, findings);
             }
             (Err(error), Standing::Unreadable) if error.is_withheld() => {
-                findings.unchecked(chain(error));
+                findings.not_checked(&format!("snapshot {}", entry.id.short()), chain(error));
                 findings.withheld = Some(error.kind());
             }
             (Err(error), Standing::Unreadable) => {

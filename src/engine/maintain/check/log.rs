@@ -9,7 +9,7 @@ use crate::base::ids::PackName;
 use crate::base::role::Role;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::Findings;
-use crate::maintain::check::selection::is_selected;
+use crate::maintain::check::selection::select;
 use crate::maintain::check::{CheckOptions, Context, ReadData};
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::Snapshot;
@@ -23,6 +23,8 @@ use crate::sys::file::{atomic_write, create_private_dir};
 use crate::sys::parallel;
 
 type Unsound = BTreeMap<String, String>;
+
+const WAL: &str = "the archived WAL";
 
 /// `snapshots` is `None` if this key, or this shard, does not read them. Returns the objects that are damaged.
 pub fn check_logs(
@@ -107,18 +109,17 @@ fn read_files(
 ) -> Result<Unsound, CheckError> {
     let (repository, mut unsound) = (context.repository.repository(), Unsound::new());
     if let Err(error) = repository.keyring().need(Role::Restorer, "reading the WAL of a database") {
-        findings.unchecked(chain(&error));
+        findings.not_checked(WAL, chain(&error));
         findings.lacks_key = true;
         return Ok(unsound);
     }
     let mark = repository.cache_dir().join(format!("wal-read-{}", log.system));
     let since = options.max_age.and_then(|_| fs::read_to_string(&mark).ok()?.parse::<i64>().ok());
     let due = log.files.iter().filter(|(stored, meta)| {
-        is_selected(options.read_data, &PackName(stored.digest))
-            && log.is_sound(stored)
-            && meta.modified.is_none_or(|time| Some(time.seconds) >= since)
+        log.is_sound(stored) && meta.modified.is_none_or(|time| Some(time.seconds) >= since)
     });
-    let due: Vec<&Stored> = due.map(|(stored, _)| stored).collect();
+    let due = select(options.read_data, due.collect(), |(stored, meta)| (PackName(stored.digest), meta.size));
+    let due: Vec<&Stored> = due.into_iter().map(|(stored, _)| stored).collect();
     let results = parallel::map(context.threads, &due, |stored| {
         let is_over = context.interrupt.is_set() || options.until.is_some_and(|end| Instant::now() >= end);
         (!is_over).then(|| object::read(repository, stored).map(drop))
@@ -148,7 +149,7 @@ fn unread(error: WalError, findings: &mut Findings) -> Result<Option<(String, St
         WalError::Store(error) if !error.is_of_one_object() && !error.is_withheld() => {
             return Err(error.into());
         }
-        error => findings.unchecked(chain(&error)),
+        error => findings.not_checked(WAL, chain(&error)),
     }
     Ok(None)
 }

@@ -53,7 +53,7 @@ pub enum ReadData {
         n: u32,
         m: u32,
     },
-    /// About this percentage of the packs, chosen by the seed.
+    /// At least this percentage of the packs and of their bytes, chosen by the seed.
     Percent {
         /// From 0 to 100.
         percent: f64,
@@ -81,6 +81,15 @@ pub struct CheckOptions {
     pub reads_all_disks: bool,
     /// What readers on this machine have had to mend. These objects are looked at in any case.
     pub wear: Wear,
+}
+
+impl CheckOptions {
+    /// True if this run alone was asked to read what it selects. With a time limit or an age, later runs continue it.
+    fn requires_all_selected(&self) -> bool {
+        !matches!(self.read_data, ReadData::None | ReadData::Damaged)
+            && self.max_age.is_none()
+            && self.until.is_none()
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -114,7 +123,7 @@ pub fn check(context: &Context<'_>, options: &CheckOptions) -> Result<CheckRepor
         // To this key, all that was sealed since the last rotation would look damaged.
         let mut findings = Findings::default();
         objects::check_objects(context, &mut findings)?;
-        findings.unchecked(format!("the index, snapshots and packs: {error}"));
+        findings.not_checked("the index, snapshots and packs", error.to_string());
         findings.lacks_key = true;
         return Ok(findings.finish(context.repository.damage().clone(), Readings::default()));
     }
@@ -150,7 +159,7 @@ fn check_once(
     let snapshots = match context.repository.identities(ChunkKind::Meta) {
         _ if options.is_shard => None,
         Ok(_) if listing.is_epoch_lost => {
-            findings.unchecked("snapshots and trees: the record of which ones count is lost".into());
+            findings.not_checked("snapshots and trees", "the record of which ones count is lost");
             None
         }
         Ok(_) => {
@@ -158,7 +167,7 @@ fn check_once(
             Some(chains::check_snapshots(context, &published, &mut findings)?)
         }
         Err(error) => {
-            findings.unchecked(format!("snapshots and trees: {}", chain(&error)));
+            findings.not_checked("snapshots and trees", chain(&error));
             findings.lacks_key = true;
             None
         }

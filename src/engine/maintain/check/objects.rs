@@ -164,7 +164,7 @@ fn check_session(
             return Ok(());
         }
         Err(error) if error.is_withheld() => {
-            findings.unchecked(chain(&error));
+            findings.not_checked_optional("a session", chain(&error));
             return Ok(());
         }
         Err(error) => return Err(error.into()),
@@ -217,7 +217,7 @@ fn check_epoch(context: &Context<'_>, listing: &mut Listing, findings: &mut Find
             listing.is_epoch_lost = true;
             findings.damage("epoch-damaged", epoch::PREFIX, error.to_string(), Remedy::RestartEpochs);
         }
-        Err(error) => findings.unchecked(format!("{}: {}", epoch::PREFIX, chain(&error))),
+        Err(error) => findings.not_checked(epoch::PREFIX, chain(&error)),
     }
 }
 

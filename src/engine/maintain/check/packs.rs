@@ -10,6 +10,7 @@ use std::time::Instant;
 use bytes::Bytes;
 
 use crate::base::budget;
+use crate::base::check::{CheckRecord, CheckResult};
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
@@ -96,6 +97,9 @@ impl Progress {
     }
 }
 
+/// The subject of the check that reads packs.
+const PACKS: &str = "contents of packs";
+
 const LIES_ADVICE: &str = "readers work around that; if a key was stolen, remove it with `lifeboat key \
     remove`; the next `lifeboat prune` after this check cleans the index";
 
@@ -123,14 +127,15 @@ pub fn read_packs(
             return Ok(VerifiedPacks::default());
         }
     }
-    let vouching = VerifiedList::new(context);
+    let (vouching, selected) = (VerifiedList::new(context), chosen.len());
     for (kind, what) in [(ChunkKind::Data, "contents of files"), (ChunkKind::Meta, "packs of trees")] {
         if let Err(error) = context.repository.identities(kind) {
-            findings.unchecked(format!("{what}: {}", chain(&error)));
+            findings.not_checked(what, chain(&error));
             chosen.retain(|pack| pack.kind != kind);
         }
     }
-    leave_cold(context, &mut chosen, findings)?;
+    leave_cold(context, options, &mut chosen, findings)?;
+    let names: Vec<PackName> = chosen.iter().map(|pack| pack.name).collect();
     let bytes = chosen.iter().map(|pack| pack.sealed_len).fold(0, u64::saturating_add);
     context.monitor.event(Event::Total { files: chosen.len() as u64, bytes });
     let sums = rows::index_sums(context);
@@ -176,7 +181,40 @@ pub fn read_packs(
     );
     let (findings, .., sound, outcome) = results.into_inner().unwrap_or_else(PoisonError::into_inner);
     vouching.finish(context, findings);
-    outcome.map(|()| sound)
+    outcome?;
+    let intact = names.iter().filter(|name| sound.get(name).is_some()).count();
+    note_result(options, Tally { selected, readable: names.len(), intact }, findings);
+    Ok(sound)
+}
+
+/// Numbers of packs in one reading.
+struct Tally {
+    selected: usize,
+    /// Those that this key can open, and that are not in cold storage.
+    readable: usize,
+    intact: usize,
+}
+
+/// Records the result of a reading. Those that were not readable have records of their own.
+fn note_result(options: &CheckOptions, Tally { selected, readable, intact }: Tally, findings: &mut Findings) {
+    let read = findings.counts.packs_read as usize;
+    let result = match read.saturating_sub(intact) {
+        _ if selected == 0 => {
+            findings.remark(match options.read_data {
+                _ if options.max_age.is_some() => "no pack is due to be read".into(),
+                ReadData::Subset { n, m } => format!("part {n}/{m} has no pack to read"),
+                _ => "there is no pack to read".into(),
+            });
+            CheckResult::Passed
+        }
+        _ if readable == 0 => return,
+        _ if read == 0 => {
+            CheckResult::not_checked("the time was up before the first was read; raise --max-time")
+        }
+        0 => CheckResult::Passed,
+        count => CheckResult::failed(format!("{count} of the {read} that were read are not intact")),
+    };
+    findings.record(CheckRecord::required(PACKS, result));
 }
 
 /// Those of `packs` whose header or directory is damaged, as in one that was replaced. Packs that are in cold
@@ -230,6 +268,7 @@ pub fn recall(context: &Context<'_>, listing: &Listing, findings: &mut Findings,
 /// Skips and reports packs in cold storage, which need a paid retrieval before they can be read.
 fn leave_cold(
     context: &Context<'_>,
+    options: &CheckOptions,
     chosen: &mut Vec<PackRow>,
     findings: &mut Findings,
 ) -> Result<(), CheckError> {
@@ -244,11 +283,13 @@ fn leave_cold(
         keep
     });
     if chosen.len() < before {
-        findings.unchecked(format!(
-            "{} packs ({bytes} bytes) in cold storage; they exist and have the right size, but their \
-             contents can only be read after `lifeboat restore --warm-up`",
-            before - chosen.len()
-        ));
+        let why = "they exist and have the right size, but their contents can only be read after \
+            `lifeboat restore --warm-up`";
+        findings.record(CheckRecord {
+            subject: format!("{} packs ({bytes} bytes) in cold storage", before - chosen.len()),
+            result: CheckResult::not_checked(why),
+            is_required: options.requires_all_selected(),
+        });
     }
     Ok(())
 }
@@ -274,7 +315,7 @@ fn take(context: &Context<'_>, read: Read, findings: &mut Findings, damage: &mut
     for fault in read.faults {
         match fault {
             Fault::Side => findings.to_compare.extend(Key::new(&key)),
-            Fault::Cold => findings.unchecked(format!("{key}: it was moved to cold storage")),
+            Fault::Cold => findings.not_checked(&key, "it was moved to cold storage"),
             Fault::Whole(code, what) => {
                 let id = findings.damage(code, key.clone(), what, Remedy::Repair);
                 findings.concerns(id, [WHOLE.to_owned()]);

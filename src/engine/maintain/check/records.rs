@@ -50,7 +50,7 @@ pub fn check_records(
         let is_damage = match error {
             EvidenceError::Store { source, .. } => match *source {
                 StoreError::Denied { .. } | StoreError::Cold { .. } => {
-                    findings.unchecked(what);
+                    findings.not_checked_optional("the record of a run or drill", what);
                     continue;
                 }
                 error if error.is_of_one_object() => true,
@@ -84,7 +84,7 @@ fn check_host_notes(context: &Context<'_>, findings: &mut Findings) -> Result<()
                 findings.warning("host-note-invalid", key.as_str(), what, advice);
             }
         }
-        Err(error) => findings.unchecked(chain(&error)),
+        Err(error) => findings.not_checked_optional("notes on hosts", chain(&error)),
     }
     Ok(())
 }

@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use serde::Serialize;
 
+use crate::base::check::{CheckRecord, CheckResult};
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{PackName, SnapshotId};
 use crate::base::time::Timestamp;
@@ -150,8 +151,8 @@ pub struct CheckReport {
     pub warning_count: u64,
     /// Remarks that may be of interest, although nothing is wrong.
     pub remarks: Vec<String>,
-    /// Parts that could not be checked, with the reason.
-    pub unchecked: Vec<String>,
+    /// The result of reading packs, and every other part that was not checked.
+    pub checks: Vec<CheckRecord>,
     /// True if no snapshot was checked because the key's role cannot read snapshots.
     #[serde(skip)]
     pub lacks_key: bool,
@@ -259,6 +260,18 @@ impl CheckReport {
         if lost.is_empty() { "no file loses contents".into() } else { lost.join(", ") }
     }
 
+    /// The parts that were not checked, each with the reason.
+    pub fn unchecked(&self) -> Vec<String> {
+        let text =
+            |check: &CheckRecord| format!("{}: {}", check.subject, check.result.why().unwrap_or_default());
+        self.checks.iter().filter(|check| check.is_not_checked()).map(text).collect()
+    }
+
+    /// True if a part that was asked for was not checked.
+    pub fn is_partial(&self) -> bool {
+        self.checks.iter().any(|check| check.is_not_checked() && check.is_required)
+    }
+
     /// `Damage` if damage was found; otherwise why snapshots could not be checked, if some could not.
     pub fn failure(&self) -> Option<ErrorKind> {
         if self.damage_count > 0 {
@@ -290,7 +303,7 @@ pub struct Findings {
     damage_count: u64,
     warning_count: u64,
     remarks: Vec<String>,
-    unchecked: Vec<String>,
+    checks: Vec<CheckRecord>,
     lost_files: Vec<LostFile>,
     lost_file_count: u64,
     pub lost_directory_count: u64,
@@ -465,9 +478,18 @@ impl Findings {
         self.remarks.push(text);
     }
 
-    /// Adds a part that could not be checked.
-    pub fn unchecked(&mut self, text: String) {
-        self.unchecked.push(text);
+    pub fn record(&mut self, check: CheckRecord) {
+        self.checks.push(check);
+    }
+
+    /// Adds a part that could not be checked, although it was asked for.
+    pub fn not_checked(&mut self, subject: &str, why: impl Into<String>) {
+        self.record(CheckRecord::required(subject, CheckResult::not_checked(why)));
+    }
+
+    /// Adds a part that could not be checked, and that no restore needs.
+    pub fn not_checked_optional(&mut self, subject: &str, why: impl Into<String>) {
+        self.record(CheckRecord::optional(subject, CheckResult::not_checked(why)));
     }
 
     pub fn damaged_objects(&self) -> impl Iterator<Item = String> {
@@ -546,7 +568,7 @@ impl Findings {
             damage_count: self.damage_count,
             warning_count: self.warning_count,
             remarks: self.remarks,
-            unchecked: self.unchecked,
+            checks: self.checks,
             lacks_key: self.lacks_key,
             withheld: self.withheld,
             counts: self.counts,

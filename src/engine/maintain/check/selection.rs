@@ -61,14 +61,13 @@ pub fn measure(
 fn in_use(context: &Context<'_>, listing: &Listing, part: ReadData) -> Vec<PackRow> {
     let mut packs = context.repository.index().packs();
     packs.retain(|pack| {
-        is_selected(part, &pack.name)
-            && listing.packs.get(&pack.name) == Some(&pack.sealed_len)
+        listing.packs.get(&pack.name) == Some(&pack.sealed_len)
             && !listing.standing.excluded.contains(&pack.name)
     });
     // If segments disagree about a pack's kind, go by its name, in which honest writers encode the kind.
     packs.sort_by_key(|pack| (pack.name, is_meta_name(&pack.name) != (pack.kind == ChunkKind::Meta)));
     packs.dedup_by_key(|pack| pack.name);
-    packs
+    select(part, packs, |pack| (pack.name, pack.sealed_len))
 }
 
 fn last_read(context: &Context<'_>, verified: &VerifiedPacks, pack: &PackName) -> Option<Timestamp> {
@@ -80,25 +79,52 @@ fn is_due(context: &Context<'_>, last: Option<Timestamp>, max_age: Duration) -> 
     last.is_none_or(|time| time.seconds < context.now.seconds.saturating_sub(max_age))
 }
 
-pub(super) fn is_selected(select: ReadData, name: &PackName) -> bool {
-    let number = |seed: u64| {
-        let mut hasher = blake3::Hasher::new();
-        hasher.update(&name.0).update(&seed.to_le_bytes());
-        let mut bytes = [0; 8];
-        bytes.copy_from_slice(&hasher.finalize().as_bytes()[..8]);
-        u64::from_le_bytes(bytes)
+/// The `objects` that `part` asks for. `describe` gives the name and the size in bytes of each.
+///
+/// A percentage is a minimum, of their number and of their bytes: otherwise it could select nothing, or only small objects.
+pub(super) fn select<T>(
+    part: ReadData,
+    mut objects: Vec<T>,
+    describe: impl Fn(&T) -> (PackName, u64),
+) -> Vec<T> {
+    let ReadData::Percent { percent, seed } = part else {
+        objects.retain(|object| is_selected(part, &describe(object).0));
+        return objects;
     };
-    match select {
+    objects.sort_by_cached_key(|object| rank(&describe(object).0, seed));
+    let share = |whole: f64| whole * percent / 100.0;
+    let size = |object: &T| describe(object).1 as f64;
+    let (count_min, bytes_min) = (share(objects.len() as f64), share(objects.iter().map(size).sum()));
+    let (mut count, mut bytes) = (0.0, 0.0);
+    objects.retain(|object| {
+        let is_needed = count < count_min || bytes < bytes_min;
+        (count, bytes) = (count + 1.0, bytes + size(object));
+        is_needed
+    });
+    objects
+}
+
+/// Whether `part` has the object `name`, judged without the others. A percentage is then a probability.
+pub(super) fn is_selected(part: ReadData, name: &PackName) -> bool {
+    match part {
         ReadData::None => false,
         ReadData::All | ReadData::Damaged => true,
-        ReadData::Subset { n, m } => number(0) % u64::from(m.max(1)) == u64::from(n.saturating_sub(1)),
-        ReadData::Percent { percent, seed } => (number(seed) as f64) < percent / 100.0 * u64::MAX as f64,
+        ReadData::Subset { n, m } => rank(name, 0) % u64::from(m.max(1)) == u64::from(n.saturating_sub(1)),
+        ReadData::Percent { percent, seed } => (rank(name, seed) as f64) < percent / 100.0 * u64::MAX as f64,
     }
+}
+
+fn rank(name: &PackName, seed: u64) -> u64 {
+    let mut hasher = blake3::Hasher::new();
+    hasher.update(&name.0).update(&seed.to_le_bytes());
+    let mut bytes = [0; 8];
+    bytes.copy_from_slice(&hasher.finalize().as_bytes()[..8]);
+    u64::from_le_bytes(bytes)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::is_selected;
+    use super::{is_selected, select};
     use crate::base::ids::PackName;
     use crate::maintain::check::ReadData;
 
@@ -118,13 +144,25 @@ mod tests {
         }
     }
 
+    /// A selection among packs of these sizes.
+    fn chosen(percent: f64, seed: u64, sizes: &[u64]) -> Vec<(PackName, u64)> {
+        select(ReadData::Percent { percent, seed }, names().zip(sizes.iter().copied()).collect(), |pack| {
+            *pack
+        })
+    }
+
     #[test]
-    fn a_percentage_is_about_that_and_differs_by_seed() {
-        let chosen = |percent, seed| {
-            names().filter(|name| is_selected(ReadData::Percent { percent, seed }, name)).collect::<Vec<_>>()
-        };
-        assert!((300..500).contains(&chosen(10.0, 1).len()));
-        assert_ne!(chosen(10.0, 1), chosen(10.0, 2));
-        assert_eq!((chosen(0.0, 1).len(), chosen(100.0, 1).len()), (0, 4000));
+    fn a_percentage_of_equal_packs_is_rounded_up_and_differs_by_seed() {
+        let count = |percent, packs| chosen(percent, 1, &vec![100; packs]).len();
+        assert_eq!([count(10.0, 4000), count(100.0, 4000)], [400, 4000]);
+        assert_eq!([count(2.5, 0), count(2.5, 1), count(2.5, 40), count(2.5, 41)], [0, 1, 1, 2]);
+        assert_ne!(chosen(10.0, 1, &[100; 4000]), chosen(10.0, 2, &[100; 4000]));
+    }
+
+    #[test]
+    fn small_packs_alone_do_not_make_up_a_percentage() {
+        for seed in 0..100 {
+            assert!(chosen(2.5, seed, &[300, 3_000_000, 200]).iter().any(|(_, size)| *size == 3_000_000));
+        }
     }
 }

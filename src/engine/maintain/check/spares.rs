@@ -58,7 +58,7 @@ pub fn check_spares(
             1 => String::new(),
             count => format!(", and {} more", format::count(count as u64 - 1)),
         };
-        findings.unchecked(format!("{first}{more}"));
+        findings.not_checked_optional("objects and their spare copies", format!("{first}{more}"));
     }
     if alone > 0 {
         let count = format::counted(alone, "object has", "objects have");

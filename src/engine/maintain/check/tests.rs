@@ -131,7 +131,7 @@ fn a_sound_repository_has_no_findings() {
     let report = run(&repository(), ReadData::All);
     assert_eq!(findings(&report), "");
     assert_eq!((report.failure(), report.lost_file_count), (None, 0));
-    assert!(report.unchecked.is_empty() && report.remarks.is_empty(), "{report:?}");
+    assert!(report.unchecked().is_empty() && report.remarks.is_empty(), "{report:?}");
     let counts = report.counts;
     assert_eq!((counts.snapshots, counts.slots, counts.sessions), (4, 2, 0));
     assert_eq!((counts.packs_read, counts.segments), (counts.packs, 8));
@@ -326,10 +326,10 @@ fn each_role_checks_what_it_can_and_says_what_it_cannot() {
         (writer.failure(), writer.counts.trees, writer.counts.packs_read),
         (Some(ErrorKind::Key), 0, 0)
     );
-    assert_eq!(writer.unchecked.len(), 3, "{:?}", writer.unchecked);
+    assert_eq!(writer.unchecked().len(), 3, "{:?}", writer.unchecked());
     assert_eq!(writer.counts.segments, 8);
     let maintainer = run_as(&fixture, Role::Maintainer, ReadData::All);
-    assert_eq!(maintainer.unchecked.len(), 1, "{:?}", maintainer.unchecked);
+    assert_eq!(maintainer.unchecked().len(), 1, "{:?}", maintainer.unchecked());
     assert_eq!(maintainer.failure(), None, "{}", findings(&maintainer));
     assert!(maintainer.counts.trees > 100);
     assert_eq!(maintainer.counts.packs_read as usize, fixture.packs_of(ChunkKind::Meta).len());
@@ -358,7 +358,7 @@ fn a_shared_tree_is_read_once_and_its_damage_told_of_every_snapshot() {
 #[test]
 fn what_could_not_be_checked_is_told_with_the_reason() {
     let report = run_denied(repository(), "config");
-    assert!(report.unchecked.len() == 1 && report.unchecked[0].contains("no permission"), "{report:?}");
+    assert!(report.unchecked().len() == 1 && report.unchecked()[0].contains("no permission"), "{report:?}");
 }
 
 #[test]
@@ -367,7 +367,7 @@ fn a_snapshot_that_the_store_does_not_return_is_neither_damaged_nor_checked() {
     let key = fixture.keys("snapshots/").remove(0);
     let report = run_denied(fixture, key.as_str());
     assert_eq!((findings(&report).as_str(), report.failure()), ("", Some(ErrorKind::Failed)));
-    assert!(report.unchecked.iter().any(|text| text.contains(key.as_str())), "{report:?}");
+    assert!(report.unchecked().iter().any(|text| text.contains(key.as_str())), "{report:?}");
 }
 
 #[test]
@@ -375,7 +375,7 @@ fn a_runbook_that_the_store_does_not_return_is_not_passed_over() {
     let fixture = repository();
     fixture.client.create(&Key::new("runbooks/a/1").unwrap(), "x".into()).unwrap();
     let report = run_denied(fixture, "runbooks/a/1");
-    assert!(report.unchecked.iter().any(|text| text.contains("runbooks/a/1")), "{report:?}");
+    assert!(report.unchecked().iter().any(|text| text.contains("runbooks/a/1")), "{report:?}");
 }
 
 #[test]

@@ -35,7 +35,7 @@ pub fn check_thin(context: &Context<'_>, findings: &mut Findings) -> Result<(), 
                 None => findings.warning("record-thin", key, what, &remedy.advice(None)),
             };
         }),
-        Err(error) => findings.unchecked(format!("objects on too few replicas: {}", chain(&error))),
+        Err(error) => findings.not_checked_optional("objects on too few replicas", chain(&error)),
     }
     Ok(())
 }

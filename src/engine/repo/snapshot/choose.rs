@@ -276,7 +276,7 @@ impl SnapshotList {
     /// Explains why nothing was found, and lists similar snapshots.
     fn none(&self, asked: String, candidates: &[&Snapshot], is_host: impl Fn(&str) -> bool) -> SnapshotError {
         if let Some(oldest) = candidates.first() {
-            return SnapshotError::TooOld { oldest: describe(oldest) };
+            return SnapshotError::TooOld { spec: asked, oldest: describe(oldest) };
         }
         if let Some(one) = self.unreadable.iter().find(|one| is_host(&one.host)) {
             return one.error();

@@ -258,7 +258,10 @@ impl<'a> Walk<'a> {
         self.found.unmatched = self.patterns.unmatched();
         self.found.idle_excludes = self.patterns.idle_excludes();
         if self.found.root.is_none() && self.found.items.list().iter().all(|item| item.is_way) {
-            return Err(RestoreError::Nothing { patterns: self.found.unmatched });
+            let mut excludes = self.options.selection.exclude.clone();
+            excludes
+                .retain(|pattern| !self.found.idle_excludes.contains(pattern) && !pattern.starts_with('!'));
+            return Err(RestoreError::Nothing { patterns: self.found.unmatched, excludes });
         }
         self.note_warnings();
         Ok(self.found)

@@ -1,0 +1,109 @@
+//! Accounts and grants as a dump of users spells them.
+
+use std::fmt;
+
+use crate::database::mysql::quoted;
+use crate::database::mysql::rights::is_like;
+
+/// A user with its host, or a role of MariaDB, whose host is empty.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Account {
+    pub user: String,
+    pub host: String,
+}
+
+impl Account {
+    /// The account with which `text` begins, and what follows it.
+    pub fn at(text: &str) -> Option<(Self, &str)> {
+        let (user, rest) = name_at(text)?;
+        let (host, rest) = rest.strip_prefix('@').map_or(Some((String::new(), rest)), name_at)?;
+        Some((Self { user, host: host.to_ascii_lowercase() }, rest))
+    }
+
+    /// The accounts of a list with commas, and what follows it.
+    pub fn list_at(text: &str) -> Option<(Vec<Self>, &str)> {
+        let (first, mut rest) = Self::at(text)?;
+        let mut all = vec![first];
+        while let Some((next, after)) = rest.strip_prefix(',').and_then(|after| Self::at(after.trim_start()))
+        {
+            all.push(next);
+            rest = after;
+        }
+        Some((all, rest))
+    }
+
+    pub fn is_role(&self) -> bool {
+        self.host.is_empty()
+    }
+}
+
+/// As SQL has it.
+impl fmt::Display for Account {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&quoted(&self.user))?;
+        if self.is_role() { Ok(()) } else { write!(f, "@{}", quoted(&self.host)) }
+    }
+}
+
+/// The quoted name with which `text` begins, and what follows it. Only PUBLIC has no quotes.
+fn name_at(text: &str) -> Option<(String, &str)> {
+    if let Some(rest) = text.strip_prefix("PUBLIC") {
+        return Some(("PUBLIC".into(), rest));
+    }
+    let quote = text.chars().next().filter(|c| matches!(c, '`' | '\''))?;
+    let (mut name, mut rest) = (String::new(), &text[1..]);
+    loop {
+        let (part, after) = rest.split_once(quote)?;
+        name.push_str(part);
+        let Some(after) = after.strip_prefix(quote) else { return Some((name, after)) };
+        name.push(quote);
+        rest = after;
+    }
+}
+
+/// A statement that grants privileges, or revokes them from a global grant.
+pub struct Grant<'a> {
+    pub privileges: &'a str,
+    /// `None` for all databases. Without an `object`, it is a pattern.
+    pub database: Option<String>,
+    /// A table or a routine.
+    pub object: Option<String>,
+    pub account: Account,
+}
+
+impl<'a> Grant<'a> {
+    pub fn parse(line: &'a str) -> Option<Self> {
+        let rest = line.strip_prefix("GRANT ").or_else(|| line.strip_prefix("REVOKE "))?;
+        // The name of a column may contain the word.
+        rest.match_indices(" ON ").find_map(|(at, word)| {
+            let kinds = ["FUNCTION ", "PROCEDURE ", "PACKAGE BODY ", "PACKAGE "];
+            let place = &rest[at + word.len()..];
+            let place = kinds.iter().find_map(|kind| place.strip_prefix(kind)).unwrap_or(place);
+            let (database, place) = part_at(place)?;
+            let (object, place) = part_at(place.strip_prefix('.')?)?;
+            let (account, _) =
+                Account::at(place.strip_prefix(" TO ").or_else(|| place.strip_prefix(" FROM "))?)?;
+            Some(Self { privileges: &rest[..at], database, object, account })
+        })
+    }
+
+    /// Whether it names `database`, and no other.
+    pub fn names(&self, database: &str) -> bool {
+        let is_it =
+            |name: &String| name == database || self.object.is_none() && name.replace("\\_", "_") == database;
+        self.database.as_ref().is_some_and(is_it)
+    }
+
+    /// Whether its pattern has `database`, perhaps among others.
+    pub fn matches(&self, database: &str) -> bool {
+        self.object.is_none() && self.database.as_ref().is_some_and(|pattern| is_like(database, pattern))
+    }
+}
+
+/// A name, or `None` for `*`.
+fn part_at(text: &str) -> Option<(Option<String>, &str)> {
+    match text.strip_prefix('*') {
+        Some(rest) => Some((None, rest)),
+        None => name_at(text).map(|(name, rest)| (Some(name), rest)),
+    }
+}

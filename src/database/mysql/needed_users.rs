@@ -1,0 +1,283 @@
+//! Restores, from a dump of users, only what some of the dump's databases need.
+//!
+//! They need their definers, the accounts with grants on them, and whoever holds such a role. Another server gets those as
+//! the backup has them. The dump's own server may have dropped them on purpose: it gets only the definers, locked and
+//! without their passwords. An existing account gets its grants on the databases, and a role only if that is new.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use crate::base::hex;
+use crate::crypto::derive::random_bytes;
+use crate::database::mysql::account::{Account, Grant};
+use crate::database::mysql::clients::Clients;
+use crate::database::mysql::{granting, quoted};
+use crate::system::action::through::{Origin, Scope};
+
+/// The detail of a dump with the answer to [`server_id_query`].
+pub const SERVER_ID: &str = "server_id";
+
+/// What a definer may use of its global privileges inside one database.
+const OF_A_DATABASE: [&str; 15] = [
+    "ALL PRIVILEGES",
+    "ALTER",
+    "CREATE",
+    "CREATE TEMPORARY TABLES",
+    "DELETE",
+    "DROP",
+    "EVENT",
+    "EXECUTE",
+    "INDEX",
+    "INSERT",
+    "LOCK TABLES",
+    "SELECT",
+    "SHOW VIEW",
+    "TRIGGER",
+    "UPDATE",
+];
+
+/// Asks for what stays the same as long as the data directory does. MariaDB has no id, but knows when its tables were made.
+pub fn server_id_query(is_mariadb: bool) -> &'static str {
+    if is_mariadb {
+        "SELECT UNIX_TIMESTAMP(MIN(create_time)) FROM information_schema.tables WHERE table_schema = 'mysql' AND engine <> 'CSV'"
+    } else {
+        "SELECT @@server_uuid"
+    }
+}
+
+/// Restores what `scopes` need of `dump`, and returns remarks. `definers` has a `DEFINER=…` clause in each line.
+pub fn restore(
+    dump: &str,
+    (scopes, definers): (&[Scope], &str),
+    origin: &Origin,
+    clients: Clients<'_>,
+) -> io::Result<Vec<String>> {
+    let definer = |clause: &str| Some(Account::at(clause.split_once('=')?.1.trim_start())?.0);
+    let request = Request { dump, scopes, definers: definers.lines().filter_map(definer).collect() };
+    if request.needed().is_empty() {
+        return Ok(Vec::new());
+    }
+    let id = clients.ask(server_id_query(clients.is_mariadb()?))?.concat().concat();
+    let is_own_server = origin.id.as_ref().map_or(origin.is_assumed, |own| *own == id);
+    let Ok(present) = accounts(clients) else { return Ok(vec![granting::MAY_NOT_CREATE.into()]) };
+    let sql = request.statements(&present, is_own_server);
+    let mut remarks = Vec::from_iter(granting::grant(sql.join("\n").as_bytes(), &[], clients)?);
+    let now = accounts(clients)?;
+    let mut remark = |text: &str, accounts: Vec<&Account>| {
+        let names = Vec::from_iter(accounts.iter().map(|account| account.to_string().replace('`', "")));
+        remarks.extend((!names.is_empty()).then(|| format!("{text}: {}", names.join(", "))));
+    };
+    let created = request.needed();
+    let created = Vec::from_iter(created.iter().filter(|one| now.contains(one) && !present.contains(one)));
+    if is_own_server {
+        remark(
+            "the dump needs these definers, so they were created, locked and without their passwords",
+            created,
+        );
+        let dropped = request.grantees();
+        remark(
+            "these accounts were dropped since the backup, and stay dropped",
+            dropped.difference(&now).collect(),
+        );
+    } else {
+        remark("these accounts were created as the backup has them, with their passwords", created);
+    }
+    Ok(remarks)
+}
+
+/// The accounts of the server. MariaDB's PUBLIC is there before its first grant gives it a row.
+fn accounts(clients: Clients<'_>) -> io::Result<BTreeSet<Account>> {
+    let account = |row: Vec<String>| {
+        let [user, host]: [String; 2] = row.try_into().ok()?;
+        Some(Account { user, host: host.to_ascii_lowercase() })
+    };
+    let public = Account { user: "PUBLIC".into(), host: String::new() };
+    Ok(clients
+        .ask("SELECT user, host FROM mysql.user")?
+        .into_iter()
+        .filter_map(account)
+        .chain([public])
+        .collect())
+}
+
+struct Request<'a> {
+    dump: &'a str,
+    scopes: &'a [Scope],
+    definers: BTreeSet<Account>,
+}
+
+impl Request<'_> {
+    /// Whether `grant` is on a chosen database or table, and on nothing else.
+    fn is_on_chosen(&self, grant: &Grant<'_>) -> bool {
+        let is_within =
+            |scope: &Scope| scope.is_whole() || grant.object.as_ref().is_some_and(|name| scope.has(name));
+        self.scopes.iter().any(|scope| grant.names(&scope.from) && is_within(scope))
+    }
+
+    fn is_by_pattern(&self, grant: &Grant<'_>) -> bool {
+        self.scopes.iter().any(|scope| scope.is_whole() && grant.matches(&scope.from))
+    }
+
+    /// The accounts with grants on what is chosen. An anonymous one would let anybody in.
+    fn grantees(&self) -> BTreeSet<Account> {
+        let grants = self.dump.lines().filter(|line| line.starts_with("GRANT ")).filter_map(Grant::parse);
+        let own = grants.filter(|grant| self.is_on_chosen(grant) || self.is_by_pattern(grant));
+        own.map(|grant| grant.account).filter(|account| !account.user.is_empty()).collect()
+    }
+
+    fn needed(&self) -> BTreeSet<Account> {
+        let mut needed = self.grantees();
+        // Whoever has created a role holds it in order to administer it.
+        let usable = self.dump.lines().filter(|line| !line.contains(" WITH ADMIN OPTION"));
+        let mut memberships: Vec<_> = usable.filter_map(membership).collect();
+        while let Some(at) =
+            memberships.iter().position(|(roles, _)| roles.iter().any(|role| needed.contains(role)))
+        {
+            needed.insert(memberships.swap_remove(at).1);
+        }
+        needed.extend(self.definers.iter().cloned());
+        needed
+    }
+
+    /// The SQL for a server that has the accounts `present`.
+    fn statements(&self, present: &BTreeSet<Account>, is_own_server: bool) -> Vec<String> {
+        let needed = if is_own_server { self.definers.clone() } else { self.needed() };
+        let mut sql = vec!["SET NAMES utf8mb4;".to_owned()];
+        let mut new = BTreeSet::new();
+        for (account, line) in self.dump.lines().filter_map(|line| Some((created_by(line)?, line))) {
+            if needed.contains(&account) && !present.contains(&account) && new.insert(account.clone()) {
+                sql.push(if is_own_server || account.is_role() {
+                    without_login(&account)
+                } else {
+                    line.to_owned()
+                });
+            }
+        }
+        // MariaDB would create the missing account of a grant, without a password.
+        let is_there = |account: &Account| new.contains(account) || present.contains(account);
+        for line in self.dump.lines() {
+            if let Some(grant) = Grant::parse(line).filter(|grant| is_there(&grant.account)) {
+                let is_revoke = line.starts_with("REVOKE ");
+                let is_wide = grant.database.is_none() || is_revoke || self.is_by_pattern(&grant);
+                if self.is_on_chosen(&grant) && !is_revoke
+                    || is_wide && new.contains(&grant.account) && !is_own_server
+                {
+                    sql.push(line.to_owned());
+                } else if is_wide && !is_revoke && new.contains(&grant.account) {
+                    sql.extend(self.narrowed(&grant));
+                }
+            } else if let Some((mut roles, member)) = membership(line).filter(|_| !is_own_server) {
+                roles.retain(|role| {
+                    needed.contains(role) && is_there(role) && (new.contains(role) || new.contains(&member))
+                });
+                let is_wanted = needed.contains(&member) && is_there(&member);
+                sql.extend(
+                    roles.iter().filter(|_| is_wanted).map(|role| format!("GRANT {role} TO {member};")),
+                );
+            } else if let Some((roles, member)) = default_roles(line).filter(|_| !is_own_server) {
+                let is_wanted = new.contains(&member) && roles.iter().all(|role| needed.contains(role));
+                sql.extend(is_wanted.then(|| line.to_owned()));
+            }
+        }
+        sql
+    }
+
+    /// `grant`, which reaches further, for the chosen databases alone.
+    fn narrowed(&self, grant: &Grant<'_>) -> Vec<String> {
+        let privileges =
+            Vec::from_iter(grant.privileges.split(", ").filter(|name| OF_A_DATABASE.contains(name)));
+        let on = |scope: &Scope| {
+            let database = quoted(&scope.from.replace('_', "\\_"));
+            format!("GRANT {} ON {database}.* TO {};", privileges.join(", "), grant.account)
+        };
+        self.scopes.iter().filter(|_| !privileges.is_empty()).map(on).collect()
+    }
+}
+
+fn created_by(line: &str) -> Option<Account> {
+    let user = line.strip_prefix("CREATE USER IF NOT EXISTS ");
+    Some(Account::at(user.or_else(|| line.strip_prefix("/*M!100005 CREATE ROLE IF NOT EXISTS "))?)?.0)
+}
+
+/// The roles that `line` grants, and their new member.
+fn membership(line: &str) -> Option<(Vec<Account>, Account)> {
+    let (roles, rest) = Account::list_at(line.strip_prefix("GRANT ")?)?;
+    Some((roles, Account::at(rest.strip_prefix(" TO ")?)?.0))
+}
+
+/// The default roles that `line` sets, and for whom.
+fn default_roles(line: &str) -> Option<(Vec<Account>, Account)> {
+    let statement = line.strip_prefix("/*M!100005 ").unwrap_or(line);
+    let (roles, rest) = Account::list_at(statement.strip_prefix("SET DEFAULT ROLE ")?)?;
+    Some((roles, Account::at(rest.strip_prefix(" TO ").or_else(|| rest.strip_prefix(" FOR "))?)?.0))
+}
+
+/// Creates `account` so that nobody can log in, even once it is unlocked. The password meets the usual policies.
+fn without_login(account: &Account) -> String {
+    if account.is_role() {
+        return format!("CREATE ROLE IF NOT EXISTS {account};");
+    }
+    let password = hex::encode(&random_bytes::<14>());
+    format!(
+        "CREATE USER IF NOT EXISTS {account} IDENTIFIED BY 'Aa1!{password}' /*!50706 ACCOUNT LOCK */ /*M!100402 ACCOUNT LOCK */;"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DUMP: &str = r"CREATE USER IF NOT EXISTS `app`@`%` IDENTIFIED BY PASSWORD '*A';
+CREATE USER IF NOT EXISTS `dba`@`localhost` IDENTIFIED BY PASSWORD '*D';
+CREATE USER IF NOT EXISTS `former`@`localhost` IDENTIFIED BY PASSWORD '*F';
+CREATE USER IF NOT EXISTS `ro`@`localhost` IDENTIFIED BY PASSWORD '*R';
+/*M!100005 CREATE ROLE IF NOT EXISTS 'rw' WITH ADMIN mariadb_dump_import_role */;
+GRANT `rw` TO `former`@`localhost` WITH ADMIN OPTION;
+GRANT ALL PRIVILEGES ON *.* TO `former`@`localhost` WITH GRANT OPTION;
+GRANT SELECT, SUPER ON *.* TO `dba`@`localhost`;
+GRANT `rw` TO `app`@`%`;
+GRANT ALL PRIVILEGES ON `wages`.* TO `app`@`%`;
+/*M!100005 SET DEFAULT ROLE 'rw' FOR 'app'@'%' */;
+GRANT SELECT (`a ON b`) ON `my_shop`.`t` TO `ro`@`localhost`;
+GRANT ALL PRIVILEGES ON `my\_shop`.* TO `rw`;
+";
+
+    fn statements(tables: &[&str], present: &str, is_own_server: bool) -> Vec<String> {
+        let accounts =
+            |list| Account::list_at(list).map(|(all, _)| BTreeSet::from_iter(all)).unwrap_or_default();
+        let tables = tables.iter().map(|table| (*table).to_owned()).collect();
+        let scopes = [Scope { from: "my_shop".into(), to: "my_shop".into(), tables }];
+        let request = Request { dump: DUMP, scopes: &scopes, definers: accounts("`dba`@`localhost`") };
+        request.statements(&accounts(present), is_own_server).split_off(1)
+    }
+
+    #[test]
+    fn another_server_gets_the_grantees_their_members_and_the_definers() {
+        let line = |number: usize| DUMP.lines().nth(number - 1).unwrap();
+        let role = "CREATE ROLE IF NOT EXISTS `rw`;";
+        let expected = [line(1), line(2), line(4), role, line(8), line(9), line(11), line(12), line(13)];
+        assert_eq!(statements(&[], "", false), expected);
+    }
+
+    #[test]
+    fn the_own_server_gets_only_a_locked_definer_with_privileges_on_the_database() {
+        let sql = statements(&[], "`rw`", true);
+        assert!(
+            sql[0].starts_with("CREATE USER IF NOT EXISTS `dba`@`localhost` IDENTIFIED BY 'Aa1!"),
+            "{sql:?}"
+        );
+        assert!(sql[0].contains("ACCOUNT LOCK"));
+        let grants = [
+            r"GRANT SELECT ON `my\_shop`.* TO `dba`@`localhost`;",
+            r"GRANT ALL PRIVILEGES ON `my\_shop`.* TO `rw`;",
+        ];
+        assert_eq!(sql[1..], grants);
+    }
+
+    #[test]
+    fn a_grant_on_a_table_is_made_only_to_an_account_that_is_there() {
+        assert_eq!(statements(&["t"], "`dba`@`localhost`, `rw`", true), [""; 0]);
+        let with_reader = statements(&["t"], "`dba`@`localhost`, `ro`@`localhost`", true);
+        assert_eq!(with_reader, [DUMP.lines().nth(11).unwrap()]);
+    }
+}

@@ -1,0 +1,186 @@
+//! Checks a restored SQLite file for damage, with the SQLite that is built into the program.
+//!
+//! `quick_check` reads every page. Unlike `integrity_check`, it needs none of the functions by which an application computes
+//! its indexes. The file is opened as its application would open it, so its journal or WAL is applied.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+
+use rusqlite::config::DbConfig;
+use rusqlite::{Connection, ErrorCode, OpenFlags};
+
+use crate::base::check::CheckResult;
+use crate::base::monitor::Interrupt;
+
+const HEADER: &[u8] = b"SQLite format 3\0";
+/// Ends a journal that names a super-journal, which SQLite would open and delete wherever it is.
+const JOURNAL_MAGIC: [u8; 8] = [0xd9, 0xd5, 0x05, 0xf9, 0x20, 0xa1, 0x63, 0xd7];
+const EXTENSIONS: [&str; 5] = ["db", "db3", "s3db", "sqlite", "sqlite3"];
+/// Applications keep a file under such a name after they have found it damaged.
+const SET_ASIDE: [&str; 4] = ["broken", "corrupt", "damaged", "malformed"];
+const PAGE_MIN_BYTES: u64 = 512;
+const PAGE_USUAL_BYTES: u16 = 4096;
+/// Complaints of `quick_check` that depend on an application's own collations, tokenizers or history.
+const NO_DAMAGE: [&str; 3] = ["not in PRIMARY KEY order", "inverted index", "NULL value in"];
+
+/// The result for the regular file `path` of `size_bytes`; `None` if it is no SQLite database in use.
+pub fn check(path: &Path, size_bytes: u64, interrupt: &Interrupt) -> Option<CheckResult> {
+    let name = path.file_name()?.to_string_lossy().to_lowercase();
+    let is_named = EXTENSIONS.iter().any(|extension| path.extension().is_some_and(|own| own == *extension));
+    let has_whole_pages = size_bytes.is_multiple_of(PAGE_MIN_BYTES);
+    if size_bytes == 0 || !is_named && !has_whole_pages || SET_ASIDE.iter().any(|word| name.contains(word)) {
+        return None;
+    }
+    let file = match File::open(path) {
+        Ok(file) => file,
+        Err(error) => return is_named.then(|| CheckResult::not_checked(error.to_string())),
+    };
+    if bytes_at::<16>(&file, 0).is_none_or(|start| start != HEADER) {
+        return (is_named && has_btree_pages(&file))
+            .then(|| CheckResult::failed("its header is overwritten"));
+    }
+    if has_super_journal(path) {
+        return Some(CheckResult::not_checked("it was in a transaction with other databases"));
+    }
+    Some(match open(path, interrupt).and_then(|database| first_damage(&database)) {
+        Ok(damage) => damage.map_or(CheckResult::Passed, CheckResult::failed),
+        Err(error) if is_damage(&error) => CheckResult::failed(error.to_string()),
+        Err(error) => CheckResult::not_checked(error.to_string()),
+    })
+}
+
+fn open(path: &Path, interrupt: &Interrupt) -> rusqlite::Result<Connection> {
+    let mut database = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
+    database.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
+    database.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
+    // The services are to start on the WAL that a rescue would give them.
+    database.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
+    // An index cannot be opened without its collation, although the check does not compare by it.
+    database.collation_needed(|database, name| database.create_collation(name, str::cmp))?;
+    let interrupt = interrupt.clone();
+    database.progress_handler(10_000, Some(move || interrupt.is_set()))?;
+    database.execute_batch("PRAGMA cell_size_check = ON; PRAGMA ignore_check_constraints = ON")?;
+    Ok(database)
+}
+
+fn first_damage(database: &Connection) -> rusqlite::Result<Option<String>> {
+    let texts = |query: &str| -> rusqlite::Result<Vec<String>> {
+        database.prepare(query)?.query_map([], |row| row.get(0))?.collect()
+    };
+    let damage_in = |scope: &str| {
+        let complaints = texts(&format!("PRAGMA quick_check({scope})"))?;
+        let is_damage =
+            |text: &String| text != "ok" && !NO_DAMAGE.iter().any(|harmless| text.contains(harmless));
+        let first_line = |text: String| text.lines().find(|line| !line.starts_with("***")).map(str::to_owned);
+        Ok(complaints.into_iter().find(is_damage).and_then(first_line))
+    };
+    match damage_in(&i32::MAX.to_string()) {
+        Err(error) if !is_damage(&error) => {}
+        result => return result,
+    }
+    // A virtual table needs its application's code, but keeps its data in ordinary tables.
+    let tables = texts("SELECT quote(name) FROM sqlite_schema WHERE type = 'table' AND rootpage > 0")?;
+    let results: Vec<rusqlite::Result<Option<String>>> =
+        tables.iter().map(|table| damage_in(table)).collect();
+    let severity = |result: &rusqlite::Result<Option<String>>| match result {
+        Ok(None) => 0,
+        Err(error) if !is_damage(error) => 1,
+        _ => 2,
+    };
+    results.into_iter().max_by_key(severity).unwrap_or(Ok(None))
+}
+
+fn is_damage(error: &rusqlite::Error) -> bool {
+    matches!(error.sqlite_error_code(), Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase))
+}
+
+/// Whether pages after the first begin as those of a b-tree do. Those of other engines and of encrypted files do not.
+fn has_btree_pages(file: &File) -> bool {
+    let starts: Vec<[u8; 8]> =
+        (1..=16).map_while(|page| bytes_at(file, page * u64::from(PAGE_USUAL_BYTES))).collect();
+    let is_btree = |start: &&[u8; 8]| {
+        let number = |at: usize| u16::from_be_bytes([start[at], start[at + 1]]);
+        let (free_block, cells, contents) = (number(1), number(3), number(5));
+        [2, 5, 10, 13].contains(&start[0])
+            && free_block < PAGE_USUAL_BYTES
+            && cells < PAGE_USUAL_BYTES / 4
+            && (8..=PAGE_USUAL_BYTES).contains(&contents)
+    };
+    starts.iter().filter(is_btree).count() * 4 > starts.len()
+}
+
+fn has_super_journal(path: &Path) -> bool {
+    let mut journal = PathBuf::from(path).into_os_string();
+    journal.push("-journal");
+    let end = || {
+        let size = std::fs::symlink_metadata(&journal).ok().filter(|found| found.is_file())?.len();
+        bytes_at(&File::open(&journal).ok()?, size.checked_sub(8)?)
+    };
+    end() == Some(JOURNAL_MAGIC)
+}
+
+fn bytes_at<const N: usize>(file: &File, offset: u64) -> Option<[u8; N]> {
+    let mut bytes = [0; N];
+    file.read_exact_at(&mut bytes, offset).ok().map(|()| bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    const ROWS: &str = "CREATE TABLE t (v TEXT);
+        WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2000)
+        INSERT INTO t SELECT hex(randomblob(50)) FROM n;";
+
+    /// The result for a file called `name` that `sql` has made, after `harm`.
+    fn result(name: &str, sql: &str, harm: impl Fn(&mut Vec<u8>)) -> Option<&'static str> {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join(name);
+        let database = Connection::open(&path).unwrap();
+        database.create_collation("backwards", |left, right| right.cmp(left)).unwrap();
+        database.execute_batch(sql).unwrap();
+        drop(database);
+        let mut bytes = fs::read(&path).unwrap();
+        harm(&mut bytes);
+        fs::write(&path, &bytes).unwrap();
+        check(&path, bytes.len() as u64, &Interrupt::default()).map(|result| result.word())
+    }
+
+    fn zero_page(number: usize) -> impl Fn(&mut Vec<u8>) {
+        move |bytes| bytes[number * 4096..][..4096].fill(0)
+    }
+
+    #[test]
+    fn damage_is_found_whatever_the_file_is_called_and_wherever_it_lies() {
+        for name in ["app.db", "storage"] {
+            assert_eq!(result(name, ROWS, |_| ()), Some("passed"));
+            assert_eq!(result(name, ROWS, zero_page(20)), Some("failed"));
+            assert_eq!(result(name, ROWS, |bytes| bytes.truncate(8 * 4096)), Some("failed"));
+            assert_eq!(result(name, ROWS, |bytes| bytes[100..4096].fill(7)), Some("failed"));
+        }
+        assert_eq!(result("app.db", ROWS, zero_page(0)), Some("failed"));
+    }
+
+    #[test]
+    fn an_application_s_own_collations_and_tokenizers_neither_cause_nor_hide_damage() {
+        let collation = "CREATE INDEX i ON t (v COLLATE backwards);
+            CREATE TABLE w (v TEXT COLLATE backwards PRIMARY KEY) WITHOUT ROWID; INSERT INTO w SELECT v FROM t;";
+        let tokenizer =
+            "CREATE VIRTUAL TABLE f USING fts5 (v, tokenize = porter); PRAGMA writable_schema = ON;
+            UPDATE sqlite_schema SET sql = replace(sql, 'porter', 'its_own') WHERE name = 'f';";
+        for sql in [collation, tokenizer].map(|more| [ROWS, more].concat()) {
+            assert_eq!(result("app.db", &sql, |_| ()), Some("passed"), "{sql}");
+            assert_eq!(result("app.db", &sql, zero_page(20)), Some("failed"), "{sql}");
+        }
+    }
+
+    #[test]
+    fn other_formats_and_files_that_were_set_aside_have_no_result() {
+        let encrypt = |bytes: &mut Vec<u8>| blake3::Hasher::new().finalize_xof().fill(bytes);
+        assert_eq!(result("app.db", ROWS, encrypt), None);
+        assert_eq!(result("app.db.corrupt.2026-01-02", ROWS, zero_page(20)), None);
+    }
+}

@@ -1,0 +1,136 @@
+//! Finds exceptions, the patterns with `!`, that do not keep what they name.
+//!
+//! The walk never enters an excluded directory, so an exception cannot reach into one. The rules are asked about the
+//! directories on the way to what it names. An exclusion that follows the exception overrides it on purpose.
+
+use std::path::{Path, PathBuf};
+
+use crate::filter::pattern::Rule;
+use crate::filter::rules::RuleSet;
+use crate::sys::error::show_path;
+use crate::sys::exact_path::bytes_of;
+
+/// Stands for a directory that no pattern names.
+const ANY_DIRECTORY: &str = "lifeboat-any";
+
+/// A verdict and its reason, if the rule at `index` of `set`, with these `spellings`, is such an exception in `sources`.
+/// What may well be meant is reported only if the job `is_new`.
+pub(super) fn without_effect(
+    set: &RuleSet,
+    index: usize,
+    spellings: &[&Rule],
+    sources: &[PathBuf],
+    is_new: bool,
+) -> Option<(&'static str, String)> {
+    let exception = spellings.first().filter(|rule| rule.re_includes)?;
+    let (earlier, later) = set.rules.split_at(index);
+    let is_exclusion = |rule: &&Rule| !rule.text.starts_with('!');
+    if !earlier.iter().any(|rule| is_exclusion(&rule)) {
+        let why = "the last match decides, so write it after the pattern that it is an exception to";
+        return later.iter().find(is_exclusion).map(|_| ("has no effect", why.to_owned()));
+    }
+    let excluding = |directory: &Path, source: &Path| {
+        let last = *set.matching(below_top(directory), true).last()?;
+        let rule = earlier.get(last).filter(|rule| !rule.re_includes)?;
+        // The walk drops such a rule for a source that it covers.
+        (!rule.excludes_subtree(below_top(source))).then(|| show_path(rule.text.as_bytes()))
+    };
+    let in_the_way = |(rule, source): (&&Rule, &PathBuf)| {
+        let directory = source.join(fixed_directory(rule));
+        let way = directory.ancestors().take_while(|above| above.starts_with(source) && above != source);
+        way.filter_map(|above| Some((excluding(above, source)?, show_path(bytes_of(above))))).last()
+    };
+    let mut ways = spellings.iter().flat_map(|rule| sources.iter().map(move |source| (rule, source)));
+    if let Some((exclusion, directory)) = ways.find_map(in_the_way).filter(|_| !exception.has_matched()) {
+        let why = format!(
+            "`{exclusion}` leaves out the directory {directory} with all that is in it; exclude `DIRECTORY/*` instead, and \
+             add an exception for each directory on the way"
+        );
+        return Some(("cannot match", why));
+    }
+    if exception.spelling.starts_with("!/") || exception.has_matched() && !is_new {
+        return None;
+    }
+    // Somebody who has named directories to keep knows that they must be named.
+    let may_be_directory =
+        |rule: &Rule| rule.dirs_only || !rule.spelling.contains('*') || rule.spelling.ends_with('*');
+    let keeps_directories = set.rules.iter().any(|rule| rule.re_includes && may_be_directory(rule));
+    let of_all = sources.iter().find_map(|source| excluding(&source.join(ANY_DIRECTORY), source));
+    if let Some(exclusion) = of_all.filter(|_| !keeps_directories) {
+        let why = format!(
+            "`{exclusion}` leaves out every directory with all that is in it; add `!*/` to look into them"
+        );
+        return Some(("cannot match in any directory", why));
+    }
+    // Only after a walk has anything matched. An exclude file may be shared with jobs that have such files.
+    let is_after_walk = earlier.iter().filter(is_exclusion).any(Rule::has_matched);
+    let is_idle = is_new && is_after_walk && !exception.has_matched() && exception.origin.line.is_none();
+    is_idle
+        .then(|| ("has matched nothing", "an exception does not reach into an excluded directory".to_owned()))
+}
+
+/// The directories that `exception` names before its last name and before any wildcard.
+fn fixed_directory(exception: &Rule) -> PathBuf {
+    let path = Path::new(exception.spelling.trim_start_matches('!'));
+    let is_fixed =
+        |name: &&std::ffi::OsStr| !name.as_encoded_bytes().iter().any(|byte| b"*?[\\".contains(byte));
+    path.parent().into_iter().flatten().take_while(is_fixed).collect()
+}
+
+fn below_top(path: &Path) -> &[u8] {
+    bytes_of(path.strip_prefix("/").unwrap_or(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::PathBuf;
+
+    use crate::filter::{Filter, FilterOptions};
+
+    /// The warnings about `patterns` for a new job of /data, after a walk that has met `files`.
+    fn warnings(patterns: &[&str], files: &[&str]) -> Vec<String> {
+        let exclude = patterns.iter().map(|pattern| (*pattern).to_owned()).collect();
+        let filter = Filter::new(FilterOptions { exclude, ..FilterOptions::default() }).unwrap();
+        for file in files {
+            filter.rules.decide(file.as_bytes(), false);
+        }
+        filter.doubts(&[PathBuf::from("/data")], true).iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn an_exception_that_the_walk_cannot_reach_is_named_with_the_pattern_in_its_way() {
+        let cases: [(&[&str], &[&str], &str); 7] = [
+            (
+                &["/data/web/", "!/data/web/Default/Bookmarks"],
+                &[],
+                "`/data/web/` leaves out the directory /data/web ",
+            ),
+            (&["cache", "!cache/keep/*.txt"], &[], "`cache` leaves out the directory /data/cache "),
+            (&["/data/*", "!/data/a/b"], &[], "the directory /data/a "),
+            (&["*", "!*.jpg"], &[], "add `!*/`"),
+            (&["*", "!*.jpg"], &["data/top.jpg"], "add `!*/`"),
+            (&["!*.jpg", "*"], &[], "write it after"),
+            (&["web", "!Bookmarks"], &["data/web"], "has matched nothing"),
+        ];
+        for (patterns, files, expected) in cases {
+            let found = warnings(patterns, files);
+            assert!(found.len() == 1 && found[0].contains(expected), "{patterns:?}: {found:?}");
+        }
+    }
+
+    #[test]
+    fn exceptions_that_work_or_are_overridden_on_purpose_are_not_questioned() {
+        let cases: [&[&str]; 7] = [
+            &["*", "!*/", "!*.jpg"],
+            &["/data/web/*", "!/data/web/Default/", "/data/web/Default/*", "!/data/web/Default/Bookmarks"],
+            &["*.log", "!important.log"],
+            &["/data/*", "!/data/photos"],
+            &["/data", "!/data/photos"],
+            &["/data/docker/*", "!/data/docker/volumes", "/data/docker"],
+            &["!*.jpg"],
+        ];
+        for patterns in cases {
+            assert_eq!(warnings(patterns, &[]), [""; 0], "{patterns:?}");
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! The restore of one database brings back no login that its server has dropped, and no load discards later rows unasked.
+
+use std::fs;
+use std::path::Path;
+
+use crate::databases::{
+    MARIADB_PROGRAMS, PG_PROGRAMS, back_up, configure, mariadb_ask, mariadb_new, pg_ask, pg_new, run, text,
+};
+use crate::killing::Killer;
+use crate::program::Run;
+use crate::servers::are_there;
+use crate::verdicts::expect;
+use crate::world::{World, this_machine};
+
+fn restore_shop(world: &World, more: &[&str]) -> Run {
+    run(world, &[&["database", "restore", "latest", "main", "--only", "shop"], more].concat())
+}
+
+fn pg_play(dir: &Path, database: &str, statements: &str) {
+    statements.split(';').for_each(|statement| drop(pg_ask(dir, database, statement)));
+}
+
+#[test]
+#[ignore = "system"]
+fn one_postgres_database_gets_only_its_roles_and_no_login_on_its_own_server() {
+    if !are_there(PG_PROGRAMS) {
+        return;
+    }
+    let world = World::new();
+    let (own, other) = (pg_new(&world.path("own")), pg_new(&world.path("other")));
+    pg_play(
+        &own.dir,
+        "postgres",
+        "CREATE ROLE former LOGIN SUPERUSER PASSWORD 'a'; CREATE ROLE author LOGIN SUPERUSER PASSWORD 'b'; CREATE ROLE readers;
+        CREATE ROLE app LOGIN PASSWORD 'c' IN ROLE readers; CREATE ROLE payroll; CREATE ROLE intern LOGIN IN ROLE payroll;
+        CREATE DATABASE shop; CREATE DATABASE wages OWNER payroll",
+    );
+    pg_play(
+        &own.dir,
+        "shop",
+        "CREATE TABLE t AS SELECT 7; ALTER TABLE t OWNER TO author; GRANT SELECT ON t TO readers",
+    );
+    configure(&world, &format!("engine = 'postgres'\nuser = 'postgres'\nsocket = {:?}", own.dir));
+    back_up(&world);
+    let roles = |dir: &Path| {
+        let facts = "concat_ws(' ', rolname, CASE WHEN rolcanlogin THEN 'login' END, CASE WHEN rolpassword > '' THEN 'password' END,
+            (SELECT string_agg('in ' || roleid::regrole, ' ') FROM pg_auth_members WHERE member = a.oid))";
+        pg_ask(
+            dir,
+            "postgres",
+            &format!("SELECT string_agg({facts}, ', ' ORDER BY rolname) FROM pg_authid a WHERE oid > 16383"),
+        )
+    };
+
+    pg_play(
+        &own.dir,
+        "shop",
+        "DROP TABLE t; DROP ROLE former, author; REVOKE payroll FROM intern; ALTER ROLE app NOLOGIN",
+    );
+    expect(&restore_shop(&world, &["--replace"]), 0, "without login, password or membership: author");
+    assert_eq!(roles(&own.dir), "app password in readers, author, intern login, payroll, readers");
+    assert_eq!(pg_ask(&own.dir, "shop", "TABLE t"), "7");
+
+    expect(
+        &restore_shop(&world, &["--to", text(&other.dir)]),
+        0,
+        "with their passwords: app, author, readers",
+    );
+    assert_eq!(roles(&other.dir), "app login password in readers, author login password, readers");
+}
+
+#[test]
+#[ignore = "system"]
+fn one_mariadb_database_gets_only_its_accounts_and_no_login_on_its_own_server() {
+    if !are_there(MARIADB_PROGRAMS) {
+        return;
+    }
+    let world = World::new();
+    let own = mariadb_new(&world.path("own"));
+    mariadb_ask(
+        &own.dir,
+        "CREATE DATABASE shop; CREATE DATABASE wages; CREATE TABLE shop.t SELECT 7 AS i;
+        GRANT ALL ON *.* TO former@localhost IDENTIFIED BY 'a'; GRANT ALL ON *.* TO author@localhost IDENTIFIED BY 'b';
+        GRANT SELECT ON shop.t TO guest@localhost IDENTIFIED BY 'g'; CREATE ROLE readers; GRANT SELECT ON shop.* TO readers;
+        GRANT ALL ON wages.* TO app@localhost IDENTIFIED BY 'c'; GRANT readers TO app@localhost;
+        CREATE DEFINER = author@localhost VIEW shop.v AS SELECT * FROM shop.t",
+    );
+    configure(&world, &format!("engine = 'mariadb'\nuser = 'root'\nsocket = {:?}", own.dir.join("s")));
+    back_up(&world);
+    let accounts = |dir: &Path| {
+        let facts = "CONCAT(user, IF(authentication_string IN (PASSWORD('a'), PASSWORD('b'), PASSWORD('c')), ' password', ''),
+            IF(super_priv = 'Y', ' super', ''))";
+        let query = format!(
+            "SELECT GROUP_CONCAT({facts} ORDER BY user) FROM mysql.user WHERE user NOT IN ('root', 'mariadb.sys')"
+        );
+        mariadb_ask(dir, &query)
+    };
+
+    mariadb_ask(
+        &own.dir,
+        "DROP USER former@localhost, author@localhost, guest@localhost; REVOKE ALL ON wages.* FROM app@localhost;
+        REVOKE readers FROM app@localhost; DELETE FROM shop.t",
+    );
+    let grants = mariadb_ask(&own.dir, "SHOW GRANTS FOR app@localhost");
+    expect(&restore_shop(&world, &["--replace", "--table", "t"]), 0, "stay dropped: guest@localhost");
+    assert_eq!(accounts(&own.dir), "app password,readers");
+    expect(&restore_shop(&world, &["--replace"]), 0, "locked and without their passwords: author@localhost");
+    assert_eq!(accounts(&own.dir), "app password,author,readers");
+    assert_eq!(mariadb_ask(&own.dir, "SHOW GRANTS FOR app@localhost"), grants);
+    assert_eq!(mariadb_ask(&own.dir, "SELECT * FROM shop.v"), "7");
+
+    let other = mariadb_new(&world.path("other"));
+    let created = "with their passwords: app@localhost, author@localhost, guest@localhost, readers";
+    expect(&restore_shop(&world, &["--to", text(&other.dir.join("s"))]), 0, created);
+    assert_eq!(accounts(&other.dir), "app password,author password super,guest,readers");
+    let grants = mariadb_ask(&other.dir, "SHOW GRANTS FOR app@localhost");
+    assert!(grants.contains("GRANT `readers` TO") && !grants.contains("wages"), "{grants}");
+}
+
+/// Kills a plan that replaces a database at each write to its journal, lets the application `write`, and continues the plan.
+/// `empty` makes the live data differ from the dump, whose only row is 7, and `rows` lists them.
+fn kill_at_each_write(
+    world: &World,
+    component: &str,
+    empty: &dyn Fn(),
+    write: &dyn Fn(),
+    rows: &dyn Fn() -> String,
+) {
+    let plan = format!(
+        "schema = 'lifeboat.plan-file/1'\nname = 'back'\nsnapshot = 'latest'\n[target]\nkind = 'running-system'\n\
+         [component.databases]\nkind = 'databases'\nmethod = 'replace'\n{component}\n"
+    );
+    fs::write(world.path("plan.toml"), plan).unwrap();
+    let (killer, host, mut questions) = (Killer::new(), this_machine(), 0);
+    let apply = ["plan", "apply", "plan.toml", "--confirm", &host];
+    for at in 1.. {
+        empty();
+        let mut first = world.command(&[&apply[..], &["--restart"]].concat());
+        first.env("LIFEBOAT_CONFIG", world.path("lifeboat.toml"));
+        if !killer.kills(first, "*/plans/*.journal", at) {
+            break;
+        }
+        let is_loaded = rows() == "7";
+        write();
+        let continued = run(world, &apply);
+        if !is_loaded {
+            assert_eq!((continued.status, rows().as_str()), (Some(0), "7"), "write {at}: {continued:?}");
+            continue;
+        }
+        assert!(matches!(continued.status, Some(0 | 13)) && rows() == "7,8", "write {at}: {continued:?}");
+        questions += usize::from(continued.status == Some(13));
+    }
+    assert_eq!(questions, 1, "only the write that follows the load is in doubt");
+}
+
+#[test]
+#[ignore = "system"]
+fn a_killed_plan_keeps_the_rows_written_after_its_load_into_postgres() {
+    if !are_there(PG_PROGRAMS) {
+        return;
+    }
+    let world = World::new();
+    let pg = pg_new(&world.path("pg"));
+    pg_play(&pg.dir, "postgres", "CREATE ROLE own LOGIN; CREATE DATABASE shop OWNER own");
+    pg_play(&pg.dir, "shop", "CREATE TABLE t AS SELECT 7 AS i; ALTER TABLE t OWNER TO own");
+    configure(
+        &world,
+        &format!(
+            "engine = 'postgres'\nuser = 'own'\nsocket = {:?}\ndatabases = ['shop']\nglobals = false",
+            pg.dir
+        ),
+    );
+    back_up(&world);
+    let ask = |query: &str| pg_ask(&pg.dir, "shop", query);
+    let rows = || ask("SELECT string_agg(i::text, ',' ORDER BY i) FROM t");
+    for component in ["", "tables = 't'"] {
+        kill_at_each_write(
+            &world,
+            component,
+            &|| drop(ask("DELETE FROM t")),
+            &|| drop(ask("INSERT INTO t VALUES (8)")),
+            &rows,
+        );
+    }
+}
+
+#[test]
+#[ignore = "system"]
+fn a_killed_plan_keeps_the_rows_written_after_its_load_into_sqlite() {
+    if !are_there(&["sqlite3"]) {
+        return;
+    }
+    let world = World::new();
+    let open = || rusqlite::Connection::open(world.path("shop.db")).unwrap();
+    let change = |sql: &str| open().execute_batch(sql).unwrap();
+    change("CREATE TABLE t AS SELECT 7 AS i");
+    configure(&world, &format!("engine = 'sqlite'\npath = {:?}", world.path("shop.db")));
+    back_up(&world);
+    let rows =
+        || open().query_row("SELECT coalesce(group_concat(i), '') FROM t", [], |row| row.get(0)).unwrap();
+    for component in ["", "tables = 't'"] {
+        kill_at_each_write(
+            &world,
+            component,
+            &|| change("DELETE FROM t"),
+            &|| change("INSERT INTO t VALUES (8)"),
+            &rows,
+        );
+    }
+}
