@@ -17,7 +17,7 @@ use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
-use crate::browse::row::Row;
+use crate::browse::row::{Row, decode_path};
 use crate::browse::walk::{Unreadable, look_through};
 use crate::repo::open::prefetch::Purpose;
 use crate::repo::read::IndexedRepository;
@@ -144,13 +144,18 @@ pub fn followed(reading: &Reading<'_>, snapshot: &Snapshot, path: &Path) -> Resu
     Ok(look_through(reading, &root_of(snapshot)?, &choosing::path_of(Some(path))?)?)
 }
 
+/// The path of a row as listings print it. It is made from the exact bytes, so that it matches its file as a pattern.
+pub fn listed_path(text: &str, base64: Option<&str>) -> String {
+    escape::bytes(&decode_path(text, base64))
+}
+
 /// Prints one entry, as text or as one JSON object.
 pub fn write_row(out: &mut dyn Write, row: &Row, json: bool, long: bool) -> io::Result<()> {
     if json {
         serde_json::to_writer(&mut *out, row)?;
         return out.write_all(b"\n");
     }
-    let path = escape::text(&row.path);
+    let path = listed_path(&row.path, row.path_base64.as_deref());
     if !long {
         return writeln!(out, "{path}");
     }

@@ -5,7 +5,7 @@ use std::os::unix::ffi::OsStringExt as _;
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
-use crate::app::browsing::Opened;
+use crate::app::browsing::{Opened, listed_path};
 use crate::app::choosing::{self, FilterArgs, path_of};
 use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure, Outcome};
@@ -15,7 +15,7 @@ use crate::browse::diff_live::{Live, diff_live};
 use crate::browse::error::BrowseError;
 use crate::cli::values::{DiffSide, parse_diff_side};
 use crate::sys::status_line::Stdout;
-use crate::text::{escape, format};
+use crate::text::format;
 
 /// Compare two snapshots, or a snapshot and the live tree
 ///
@@ -120,7 +120,7 @@ fn write_change(out: &mut dyn Write, change: &Change, json: bool) -> io::Result<
     let mut details: Vec<String> = contents(change).into_iter().collect();
     details.extend(change.fields.iter().map(|&field| field.to_owned()));
     let details = if details.is_empty() { String::new() } else { format!("  ({})", details.join(", ")) };
-    writeln!(out, "{sign}  {}{details}", escape::text(&change.path))
+    writeln!(out, "{sign}  {}{details}", listed_path(&change.path, change.path_base64.as_deref()))
 }
 
 /// Describes the entry's size and how it changed.

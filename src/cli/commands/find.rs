@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 
-use crate::app::browsing::{Opened, write_row};
+use crate::app::browsing::{Opened, listed_path, write_row};
 use crate::app::choosing::{FilterArgs, path_of, time_options};
 use crate::app::context::Context;
 use crate::app::exit::{CommandResult, Failure, Outcome};
@@ -160,7 +160,7 @@ fn write_found(
     let size = if row.kind == EntryKind::File { format::size(row.size) } else { "-".to_owned() };
     let time = format::timestamp(row.mtime);
     let made = row.snapshot.as_ref().and_then(|id| times.get(id)).map_or("", String::as_str);
-    writeln!(out, "{id}  {made}  {size:>10}  {time}  {}", escape::text(&row.path))
+    writeln!(out, "{id}  {made}  {size:>10}  {time}  {}", listed_path(&row.path, row.path_base64.as_deref()))
 }
 
 fn find_options(args: &Args, below: &Path) -> Result<FindOptions, Failure> {
