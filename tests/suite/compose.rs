@@ -143,7 +143,7 @@ pub fn play(runtime: &str, script: &str) {
     let program = world.command(&[]);
     let script = format!("ip link set lo up\n{}\nset -x\n{script}", include_str!("../support/compose.sh"));
     let mut shell = Command::new("unshare");
-    shell.args(["--mount", "--net", "sh", "-c", &script]).current_dir(world.path("")).env_clear();
+    shell.args(["--mount", "--net", "--uts", "sh", "-c", &script]).current_dir(world.path("")).env_clear();
     shell.envs(program.get_envs().filter_map(|(name, value)| Some((name, value?))));
     shell.env("LB", program.get_program()).env("PATH", "/usr/bin:/usr/sbin:/bin");
     shell.env("IMAGE", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/container-image"));

@@ -20,7 +20,7 @@ fn its_second_disk_restores_alone_and_takes_backups() {
 
 /// The machine had everything below /srv, and its state names those paths.
 const MACHINE: &str = r#"
-    cp -r "$release" golden; cp "$LB" lifeboat; LB=$PWD/lifeboat
+    hostname web1; cp -r "$release" golden; cp "$LB" lifeboat; LB=$PWD/lifeboat
     mount -t tmpfs -o mode=755 none /srv; cp -r golden/keys /srv; tar -xf golden/machine.tar -C /srv
     mkdir -p /srv/repository /srv/example /srv/mail second; tar -xf golden/second-disk.tar -C second
     unset LIFEBOAT_REPO LIFEBOAT_IDENTITY_FILE
@@ -33,7 +33,7 @@ const MACHINE: &str = r#"
     ends 0 web1 backup mail
     grep -i resolved /srv/notified
     run=$(ls /srv/state/runs | grep '^switch-')
-    ends 0 web1 runbook approve $run --by anna
+    ends 0 web1 runbook approve $run ask
     ends 0 web1 runbook resume $run
     test "$(cat /srv/steps)" = after
     web1 status > told || :; test $(grep -c 'failed\|not finished' told) = 0
