@@ -131,7 +131,7 @@ const STEP_COMMON: &[Field] = &[
         "idempotent",
         Kind::Bool,
         "Whether it can safely be repeated after a crash that left unknown whether it was done. `command` \
-         and changing `http` steps cannot unless this says so; all others can.",
+         steps, changing `http` steps and `database` steps with `replace` cannot unless this says so; all others can.",
     ),
     field("check", CONDITION, "Finds out whether it was done, if a crash left that unknown."),
     field("drill", DRILL, "Whether a drill runs or skips it (default: run)."),

@@ -56,10 +56,12 @@ impl Action {
     }
 
     /// Whether the action is safe to repeat by default. The outbox deduplicates messages; `restore`, `rescue`
-    /// and `plan` resume an interrupted run; a second backup just adds a snapshot.
+    /// and `plan` resume an interrupted run; a second backup just adds a snapshot. A database that is replaced a second
+    /// time loses what was written since the first.
     pub fn is_idempotent(&self) -> bool {
         match self {
             Action::Command(_) => false,
+            Action::Database(database) => !database.replace || database.dry_run,
             Action::Http(http) => ["GET", "HEAD"].contains(&http.call.method.as_str()),
             _ => true,
         }

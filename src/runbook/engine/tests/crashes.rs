@@ -63,6 +63,20 @@ fn a_step_in_doubt_is_checked_repeated_or_asked_about() {
 }
 
 #[test]
+fn a_database_that_may_have_been_replaced_is_not_replaced_again_unasked() {
+    for (more, expected) in [
+        ("replace = true", Reached::People),
+        ("replace = true\nidempotent = true", Reached::End(RunEnd::Done)),
+        ("", Reached::End(RunEnd::Done)),
+    ] {
+        let world = World::new();
+        let body = format!("[[step]]\nid = \"a\"\nkind = \"database\"\nsnapshot = \"latest\"\n{more}\n");
+        crash_in(&world, &world.begin(&body, Mode::Live, &[]), "a");
+        assert_eq!(world.again().0, expected, "{more}");
+    }
+}
+
+#[test]
 fn a_step_that_still_runs_is_not_begun_beside_itself_though_its_check_says_that_it_is_not_done() {
     let world = World::new();
     let body = mark("lasting", "timeout = \"1s\"\ncheck = { file = \"DIR/nothing\" }");
