@@ -130,9 +130,9 @@ fn kill_at_each_write(
         "schema = 'lifeboat.plan-file/1'\nname = 'back'\nsnapshot = 'latest'\n[target]\nkind = 'running-system'\n\
          [component.databases]\nkind = 'databases'\nmethod = 'replace'\n{component}\n"
     );
-    fs::write(world.path("plan.toml"), plan).unwrap();
+    fs::write(world.path("plan.toml"), &plan).unwrap();
     let (killer, host, mut questions) = (Killer::new(), this_machine(), 0);
-    let apply = ["plan", "apply", "plan.toml", "--confirm", &host];
+    let (apply, mut is_edit_tried) = (["plan", "apply", "plan.toml", "--confirm", &host], false);
     for at in 1.. {
         empty();
         let mut first = world.command(&[&apply[..], &["--restart"]].concat());
@@ -142,6 +142,12 @@ fn kill_at_each_write(
         }
         let is_loaded = rows() == "7";
         write();
+        if is_loaded && !is_edit_tried {
+            fs::write(world.path("edited.toml"), format!("{plan}# a remark\n")).unwrap();
+            let edited = run(world, &["plan", "apply", "edited.toml", "--confirm", &host]);
+            expect(&edited, 13, "--assume-done databases");
+            is_edit_tried = true;
+        }
         let continued = run(world, &apply);
         if !is_loaded {
             assert_eq!((continued.status, rows().as_str()), (Some(0), "7"), "write {at}: {continued:?}");

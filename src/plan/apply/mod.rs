@@ -18,7 +18,7 @@ pub mod ending;
 pub mod evidence;
 pub mod keep;
 pub mod log;
-mod overwrite;
+pub mod overwrite;
 pub mod probes;
 mod rebuilt;
 pub mod record;

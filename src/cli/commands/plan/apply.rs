@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
+use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::app::operator::People;
 use crate::app::{choosing, guarding, opening};
 use crate::base::error_kind::ErrorKind;
@@ -13,7 +13,7 @@ use crate::cli::commands::plan::build::of_file;
 use crate::notifying::{self, Activity};
 use crate::plan::apply::context::{Context as RunContext, Options};
 use crate::plan::apply::record::{Outcome as RunOutcome, RunRecord};
-use crate::plan::apply::{apply, choose};
+use crate::plan::apply::{apply, choose, overwrite};
 use crate::plan::artefact::Plan;
 use crate::plan::explain::{estimate, verdict};
 use crate::plan::forecast::State;
@@ -35,11 +35,24 @@ pub fn run(args: &ApplyArgs, context: &Context) -> CommandResult {
     if args.dry_run {
         return dry_run(&plan, &options, context);
     }
+    if let Some((run, step)) = overwrite::undecided_load(&state_dir, &plan, &options)? {
+        let text = format!(
+            "nothing was changed: the unfinished run of {}, of another version of this plan, may have put a database in \
+             place already, and loading it again would discard what was written since",
+            format::timestamp(run.began)
+        );
+        let component = escape::shell(&step.component);
+        let hint =
+            format!("to keep the present data, add --assume-done {component}; to load again, add --restart");
+        return Err(Failure::new(ErrorKind::Waiting, text).hint(hint));
+    }
     let of_repository = Activity::of_repository("restore", &context.repository(None)?);
     let mut activity = Activity { name: plan.content.name.clone(), ..of_repository };
     activity.fact("plan", plan.short());
     notifying::reported(context, activity, |activity| {
-        execute(args, context, &plan, &options, &mut activity.found)
+        let outcome = execute(args, context, &plan, &options, &mut activity.found)?;
+        overwrite::supersede(&state_dir, &plan)?;
+        Ok(outcome)
     })
 }
 
