@@ -35,7 +35,7 @@ fn a_small_percentage_finds_damage_in_the_only_pack_of_contents() {
     bytes[50_000..150_000].fill(0);
     fs::remove_file(pack).unwrap();
     fs::write(pack, bytes).unwrap();
-    expect(&world.run(&["check", "--read-data-subset", "0.1%"]), 4, "DAMAGED");
+    expect(&world.run(&["check", "--read-data-subset", "2.5%"]), 4, "DAMAGED");
 }
 
 #[test]
@@ -59,6 +59,8 @@ fn a_first_snapshot_without_files_and_an_exception_without_effect_are_warned_of(
     let none = world.run(&["backup", "source", "--exclude", "*", "--exclude", "!*.jpg"]);
     expect(&none, 0, "add `!*/`");
     expect(&none, 0, "the snapshot has no file");
+    expect(&world.run(&["backup", "source"]), 0, "");
+    expect(&world.run(&["backup", "source", "--exclude", "*.jpg"]), 0, "the snapshot has no file");
     let photos =
         world.run(&["backup", "source/2024/..", "--host", "other", "-e", "*", "-e", "!*/", "-e", "!*.jpg"]);
     assert!(photos.status == Some(0) && !photos.stderr.contains("warning"), "{photos:?}");

@@ -275,8 +275,8 @@ impl Run<'_> {
                 for doubt in doubts.iter().filter(|_| walked.is_ok()) {
                     self.notes.warn(&doubt.to_string());
                 }
-                if is_first && attached.records.iter().all(|one| one.kind != KIND_DATABASE) {
-                    warn_of_no_files(self.notes, &before);
+                if walked.is_ok() && attached.records.iter().all(|one| one.kind != KIND_DATABASE) {
+                    warn_of_no_files(self.notes, &before, is_first);
                 }
                 match guard.map_or(Ok(None), |mut guard| guard.after()) {
                     Ok(fault) => fault.iter().for_each(|fault| self.notes.fault(b"/", fault)),
@@ -407,11 +407,11 @@ impl Run<'_> {
     }
 }
 
-/// Warns if the walk has added no file to the statistics from `before` it.
-fn warn_of_no_files(notes: &Notes<'_>, before: &Statistics) {
+/// Warns if the walk has added no file to the statistics from `before` it. Sources may become empty, as a spool does.
+fn warn_of_no_files(notes: &Notes<'_>, before: &Statistics, is_first: bool) {
     let amount = |of: &Statistics| (of.files_new + of.files_changed + of.files_unmodified, of.total_bytes);
     let after = notes.summary().statistics;
-    if amount(&after) == amount(before) {
+    if amount(&after) == amount(before) && (is_first || after.excluded > 0) {
         notes.warn(match after.excluded {
             0 => "the snapshot has no file of the sources: they are empty; is a disk not mounted?",
             _ => "the snapshot has no file of the sources: all are excluded; --dry-run shows by which rule",

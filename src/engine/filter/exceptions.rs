@@ -48,6 +48,17 @@ pub(super) fn without_effect(
         );
         return Some(("cannot match", why));
     }
+    let emptied = |source: &PathBuf| {
+        let directory = source.join(named_directory(set, exception)?);
+        let is_kept = directory.starts_with(source) && (exception.dirs_only || directory.is_dir());
+        excluding(&directory.join(ANY_DIRECTORY), source).filter(|_| is_kept)
+    };
+    if let Some(exclusion) = sources.iter().find_map(emptied) {
+        let why = format!(
+            "`{exclusion}` also leaves out all that is in it; add the same exception with `/**` at its end"
+        );
+        return Some(("keeps only an empty directory", why));
+    }
     if exception.spelling.starts_with("!/") || exception.has_matched() && !is_new {
         return None;
     }
@@ -65,8 +76,19 @@ pub(super) fn without_effect(
     // Only after a walk has anything matched. An exclude file may be shared with jobs that have such files.
     let is_after_walk = earlier.iter().filter(is_exclusion).any(Rule::has_matched);
     let is_idle = is_new && is_after_walk && !exception.has_matched() && exception.origin.line.is_none();
-    is_idle
-        .then(|| ("has matched nothing", "an exception does not reach into an excluded directory".to_owned()))
+    let why = "there is no such file, or it lies in an excluded directory, into which no exception reaches";
+    is_idle.then(|| ("has matched nothing", why.to_owned()))
+}
+
+/// The path that `exception` names, if it has no wildcard, and no other exception of `set` may keep something below it.
+fn named_directory<'r>(set: &RuleSet, exception: &'r Rule) -> Option<&'r str> {
+    let path = exception.spelling.trim_start_matches('!').trim_end_matches('/');
+    let mut others = set.rules.iter().filter(|rule| rule.re_includes && rule.text != exception.text);
+    let may_keep = |rule: &Rule| {
+        let other = rule.spelling.trim_start_matches('!');
+        !other.starts_with('/') || other.contains("**") || other.starts_with(&format!("{path}/"))
+    };
+    (!path.contains(['*', '?', '[', '\\']) && !others.any(may_keep)).then_some(path)
 }
 
 /// The directories that `exception` names before its last name and before any wildcard.
@@ -99,7 +121,7 @@ mod tests {
 
     #[test]
     fn an_exception_that_the_walk_cannot_reach_is_named_with_the_pattern_in_its_way() {
-        let cases: [(&[&str], &[&str], &str); 7] = [
+        let cases: [(&[&str], &[&str], &str); 8] = [
             (
                 &["/data/web/", "!/data/web/Default/Bookmarks"],
                 &[],
@@ -109,6 +131,7 @@ mod tests {
             (&["/data/*", "!/data/a/b"], &[], "the directory /data/a "),
             (&["*", "!*.jpg"], &[], "add `!*/`"),
             (&["*", "!*.jpg"], &["data/top.jpg"], "add `!*/`"),
+            (&["/data/docker/**", "!/data/docker/volumes/"], &[], "keeps only an empty directory"),
             (&["!*.jpg", "*"], &[], "write it after"),
             (&["web", "!Bookmarks"], &["data/web"], "has matched nothing"),
         ];
@@ -120,7 +143,9 @@ mod tests {
 
     #[test]
     fn exceptions_that_work_or_are_overridden_on_purpose_are_not_questioned() {
-        let cases: [&[&str]; 7] = [
+        let cases: [&[&str]; 9] = [
+            &["/data/docker/*", "!/data/docker/volumes/"],
+            &["/data/docker/**", "!/data/docker/volumes/", "!/data/docker/volumes/**"],
             &["*", "!*/", "!*.jpg"],
             &["/data/web/*", "!/data/web/Default/", "/data/web/Default/*", "!/data/web/Default/Bookmarks"],
             &["*.log", "!important.log"],
