@@ -74,6 +74,12 @@ pub fn restore(
             "the dump needs these definers, so they were created, locked and without their passwords",
             created,
         );
+        let shadowing = request.definers.iter().filter(|one| would_shadow(one, &present));
+        remark(
+            "these definers were not created, because the server would take them for a present account of the same \
+             name; what they have defined may not run",
+            shadowing.collect(),
+        );
         let dropped = request.grantees();
         remark(
             "these accounts were dropped since the backup, and stay dropped",
@@ -141,7 +147,8 @@ impl Request<'_> {
 
     /// The SQL for a server that has the accounts `present`.
     fn statements(&self, present: &BTreeSet<Account>, is_own_server: bool) -> Vec<String> {
-        let needed = if is_own_server { self.definers.clone() } else { self.needed() };
+        let mut needed = if is_own_server { self.definers.clone() } else { self.needed() };
+        needed.retain(|account| !is_own_server || !would_shadow(account, present));
         let mut sql = vec!["SET NAMES utf8mb4;".to_owned()];
         let mut new = BTreeSet::new();
         for (account, line) in self.dump.lines().filter_map(|line| Some((created_by(line)?, line))) {
@@ -192,6 +199,12 @@ impl Request<'_> {
         };
         self.scopes.iter().filter(|_| !privileges.is_empty()).map(on).collect()
     }
+}
+
+/// True if logins of a `present` account could go to the new `account` instead: the server prefers the more exact host.
+fn would_shadow(account: &Account, present: &BTreeSet<Account>) -> bool {
+    let is_namesake = |other: &Account| other.user == account.user && !other.is_role();
+    !account.is_role() && account.host != "%" && !present.contains(account) && present.iter().any(is_namesake)
 }
 
 fn created_by(line: &str) -> Option<Account> {
@@ -272,6 +285,11 @@ GRANT ALL PRIVILEGES ON `my\_shop`.* TO `rw`;
             r"GRANT ALL PRIVILEGES ON `my\_shop`.* TO `rw`;",
         ];
         assert_eq!(sql[1..], grants);
+    }
+
+    #[test]
+    fn a_locked_definer_does_not_take_the_logins_of_its_namesake() {
+        assert_eq!(statements(&[], "`dba`@`%`", true), [""; 0]);
     }
 
     #[test]
