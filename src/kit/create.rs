@@ -145,6 +145,7 @@ pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> 
         made: Some(manifest.made),
         is_bound: Archive::read(&path)?.map(|kit| kit.is_bound()),
         has_failed: false,
+        lacks_files: false,
         access,
         image: earlier_image,
     };

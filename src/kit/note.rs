@@ -50,6 +50,9 @@ pub struct Note {
     /// True if the last `kit test` could not open the repository, and not for lack of the passphrase.
     #[serde(default)]
     pub has_failed: bool,
+    /// True if the last `kit test` has opened the repository, but could not read a file of each job.
+    #[serde(default)]
+    pub lacks_files: bool,
     #[serde(default)]
     pub access: Option<AccessNote>,
     /// The last bootable image of this kit, or of one that it has replaced.
@@ -154,10 +157,10 @@ impl Note {
     }
 
     /// Records that the kit has opened the repository, with `slot` if that is known.
-    pub fn passed(&self, slot: Option<&str>, context: &Context) {
+    pub fn opened(&self, slot: Option<&str>, lacks_files: bool, context: &Context) {
         self.amend(context, |note| {
             note.slot = slot.unwrap_or(&self.slot).to_owned();
-            (note.has_lost_key, note.has_failed) = (false, false);
+            (note.has_lost_key, note.has_failed, note.lacks_files) = (false, false, lacks_files);
             note.access.take_if(|access| access.are_given_up);
         });
     }
@@ -234,10 +237,16 @@ fn followed(context: &Context) -> Vec<Note> {
 pub fn problems(context: &Context) -> Vec<Problem> {
     let problem = |note: &Note| {
         let of_image = || note.image.as_ref()?.complaint(note.made, context.interrupt_flag());
-        Some(
-            Problem::new("kit", note.complaint(context).or_else(of_image)?.into(), note.renewal(context))
-                .of_kind(Kind::KitOutdated),
-        )
+        // A new kit would read no more.
+        let (text, command) = match note.complaint(context).or_else(of_image) {
+            Some(text) => (text, note.renewal(context)),
+            None if note.lacks_files => (
+                "the kit could not read a file of each job in its last test",
+                format!("lifeboat kit test {}", escape::shell(&note.archive.to_string_lossy())),
+            ),
+            None => return None,
+        };
+        Some(Problem::new("kit", text.into(), command).of_kind(Kind::KitOutdated))
     };
     followed(context).iter().filter_map(problem).collect()
 }

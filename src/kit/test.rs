@@ -38,6 +38,7 @@ use crate::sys::child::Ending;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::error::SysError;
 use crate::sys::file::atomic_write;
+use crate::system::model;
 use crate::text::escape;
 
 /// Maximum output captured from the program under test.
@@ -132,9 +133,10 @@ fn in_sandbox(archive: &Path, shares_file: Option<&Path>, context: &Context) -> 
         note.failed(context);
     }
     let mut document = tried.map_err(|refusal| refusal.failure)?;
+    let lacks_files = document.series.as_ref().is_some_and(|saved| saved.len() > document.read.len());
     add_gaps(&mut document, &kit, &dir, context)?;
     if let Some(note) = note {
-        note.passed(document.slot.as_deref(), context);
+        note.opened(document.slot.as_deref(), lacks_files && !document.problems.is_empty(), context);
         if note.is_outdated(context) {
             let text = format!("bring back the latest configuration; renew it: {}", note.renewal(context));
             document.cannot.push(Limit { kind: "configuration".into(), text });
@@ -287,7 +289,7 @@ fn read_each(context: &Context) -> Result<Document, Failure> {
     Ok(document)
 }
 
-/// Reads the first non-empty file and returns its path and size.
+/// Reads the first non-empty file, of the system's state only if there is no other, and returns its path and size.
 fn read_one(opened: &Opened<'_>, snapshot: &Snapshot) -> Result<Option<(String, u64)>, Failure> {
     let (reading, root) = (opened.reading()?, path_of(None)?);
     let mut found: Option<Row> = None;
@@ -296,7 +298,11 @@ fn read_one(opened: &Opened<'_>, snapshot: &Snapshot) -> Result<Option<(String, 
         if !is_readable || row.path_base64.is_some() {
             return Ok(());
         }
+        let is_state = Path::new(&row.path).starts_with(model::DIRECTORY);
         found = Some(row);
+        if is_state {
+            return Ok(());
+        }
         // Abort the listing: one file is enough.
         Err(BrowseError::Output(io::ErrorKind::Other.into()))
     };

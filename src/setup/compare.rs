@@ -23,6 +23,7 @@ use crate::sys::command::{Finished, Input};
 use crate::sys::dialogue::Dialogue;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, read_bounded};
+use crate::system::model;
 use crate::text::{escape, format};
 
 /// Maximum number of files per job, and maximum size of each.
@@ -143,6 +144,8 @@ fn some_files(choice: &[&str], context: &Context) -> Result<(Vec<String>, Vec<St
         let row: Value = serde_json::from_str(line).ok()?;
         let is_odd = row["path_base64"].is_string() || row["fault"].is_string();
         let path = row["path"].as_str().filter(|_| row["type"] == "file" && !is_odd)?;
+        // The system's state is there even if all the sources are missing.
+        let path = Some(path).filter(|path| !Path::new(path).starts_with(model::DIRECTORY))?;
         Some((path.to_owned(), row["size"].as_u64()?))
     };
     let (small, large) = listed.lines().filter_map(file).partition(|(_, size)| *size <= FILE_MAX_BYTES);

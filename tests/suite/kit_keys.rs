@@ -65,6 +65,13 @@ fn status_shows_a_failed_test_until_one_passes() {
         assert_eq!(site.run(&["kit", "test"]).status, Some(status));
         assert_eq!(site.run(&["status"]).stdout.contains("in its last test"), status != 0);
     }
+    for pack in site.world.objects("packs") {
+        let zeros = vec![0; pack.metadata().unwrap().len().try_into().unwrap()];
+        fs::remove_file(&pack).unwrap();
+        fs::write(pack, zeros).unwrap();
+    }
+    assert_eq!(site.run(&["kit", "test"]).status, Some(3));
+    assert!(site.run(&["status"]).stdout.contains("could not read a file"));
 }
 
 #[test]

@@ -57,6 +57,16 @@ fn options_alone_set_a_machine_up_and_the_next_run_changes_nothing() {
 }
 
 #[test]
+#[ignore = "system"]
+fn the_state_of_the_system_does_not_stand_in_for_sources_without_files() {
+    let machine = machine();
+    fs::rename(machine.path("data"), machine.path("unmounted")).unwrap();
+    fs::create_dir(machine.path("data")).unwrap();
+    let run = set_up(&machine, "repo");
+    assert!(run.status == Some(1) && run.stderr.contains("no file that could be compared"), "{run:?}");
+}
+
+#[test]
 fn a_kit_that_was_deleted_and_a_repository_that_takes_nothing_are_missing() {
     let machine = machine();
     assert_eq!(set_up(&machine, "repo").status, Some(0));
