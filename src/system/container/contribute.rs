@@ -9,7 +9,7 @@ use crate::repo::snapshot::attachment::{
 use crate::sys::command::Invocation;
 use crate::sys::dialogue::Dialogue;
 use crate::system::container::record::{
-    Backing, CAVEAT, DIRECTORY, FAULTS, FILE_NAME, KIND, RESOLVED_NAME, Record,
+    Backing, CAVEAT, DIRECTORY, FAULTS, FILE_NAME, IMAGES, KIND, RESOLVED_NAME, Record,
 };
 
 #[derive(Clone, Debug)]
@@ -37,11 +37,13 @@ impl Contributor for ProjectContributor {
         let faults = containers.filter_map(|one| Some(format!("{} {}", one.service(), one.fault.as_ref()?)));
         let faults =
             Some((FAULTS.to_owned(), Vec::from_iter(faults).join("\n"))).filter(|(_, text)| !text.is_empty());
+        let images = self.record.containers.iter().map(|one| format!("{} {}", one.service(), one.image_id));
+        let images = (IMAGES.to_owned(), Vec::from_iter(images).join("\n"));
         Attachment {
             kind: KIND.to_owned(),
             name: self.record.name.clone(),
             path: DIRECTORY.to_owned(),
-            details: caveat.into_iter().chain(instant).chain(faults).collect(),
+            details: caveat.into_iter().chain(instant).chain(faults).chain([images]).collect(),
             ..Attachment::default()
         }
     }

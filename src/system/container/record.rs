@@ -21,6 +21,8 @@ pub const RESOLVED_NAME: &str = "compose.yml";
 pub const CAVEAT: &str = "volumes";
 /// The attachment's detail with a line for each service that was not healthy, as in `web kept restarting`.
 pub const FAULTS: &str = "faults";
+/// The attachment's detail with a line for each service: its name, and the id of its image.
+pub const IMAGES: &str = "images";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {

@@ -10,9 +10,9 @@ use crate::system::model::Sensitive;
 use crate::system::model::containers::{Container, ContainerMount, ContainerNetwork, Image, Volume};
 use crate::system::parse::{json, text};
 
-/// A container that was restarted this often, and last within this time, is caught between two crashes.
-const CRASH_LOOP_RESTARTS: u64 = 3;
-const CRASH_LOOP_SECONDS: i64 = 60;
+/// A container that was restarted this often, and last within so many seconds, is caught between two crashes. One restart is
+/// usual after a boot, when a service starts before its database.
+const CRASH_LOOPS: [(u64, i64); 2] = [(2, 60), (10, 600)];
 
 const NOTHING: &Value = &Value::Null;
 
@@ -82,15 +82,16 @@ fn fault(item: &Value, now: Timestamp) -> Option<String> {
     let status = below(state, "ExitCode").as_i64().unwrap_or(0);
     let started =
         json::text(state, "StartedAt").and_then(|text| chrono::DateTime::parse_from_rfc3339(&text).ok());
-    let is_young = started.is_some_and(|time| now.seconds - time.timestamp() < CRASH_LOOP_SECONDS);
+    let is_in_loop = |(restarts, seconds): &(u64, i64)| {
+        below(item, "RestartCount").as_u64() >= Some(*restarts)
+            && started.is_some_and(|time| now.seconds - time.timestamp() < *seconds)
+    };
     let is_unhealthy = |name: &&str| json::text(below(state, name), "Status").as_deref() == Some("unhealthy");
     // A signal gives a status above 128, and `stop` sends one.
     let has_failed = (1..128).contains(&status)
         || [132, 134, 135, 139].contains(&status)
         || json::flag(state, "OOMKilled");
-    if json::flag(state, "Restarting")
-        || is_young && below(item, "RestartCount").as_u64() >= Some(CRASH_LOOP_RESTARTS)
-    {
+    if json::flag(state, "Restarting") || CRASH_LOOPS.iter().any(is_in_loop) {
         Some("kept restarting".into())
     } else if json::flag(state, "Running") {
         ["Health", "Healthcheck"].iter().any(is_unhealthy).then(|| "failed its health check".into())
@@ -202,7 +203,7 @@ mod tests {
             (r#""StartedAt": "2001-09-09T01:46:40.5Z""#, r#""StartedAt": "2001-01-01T00:00:00Z""#);
         for (state, restarts, expected) in [
             (r#""Running": true, "Restarting": true"#.to_owned(), 1, Some("kept restarting")),
-            (format!(r#""Running": true, {young}"#), 40, Some("kept restarting")),
+            (format!(r#""Running": true, {young}"#), 2, Some("kept restarting")),
             (format!(r#""Running": true, {young}"#), 1, None),
             (format!(r#""Running": true, {old}"#), 40, None),
             (
