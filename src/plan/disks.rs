@@ -525,7 +525,15 @@ mod tests {
         can(&["umount", other]);
         let twice = look("/mnt/new");
         can(&["losetup", "--detach", &second]);
-        let free = look("/mnt/new");
+        // The kernel detaches a device only once its last user, such as another test that lists disks, has closed it.
+        let mut free = look("/mnt/new");
+        for _ in 0..600 {
+            if free.is_ok() {
+                break;
+            }
+            std::thread::sleep(std::time::Duration::from_millis(50));
+            free = look("/mnt/new");
+        }
         can(&["losetup", "--detach", &device]);
         let refused = refused.unwrap_err().to_string();
         assert!(refused.contains(&format!("mounted at {other}")), "{refused}");
