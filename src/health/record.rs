@@ -76,6 +76,9 @@ pub struct Figures {
     /// For a drill: the time from its start until the data was restored and compared.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery_seconds: Option<f64>,
+    /// True if a drill has restored only a sample.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_sample: bool,
     /// The stores of the repository; empty if there is only one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas: Option<Vec<Replica>>,

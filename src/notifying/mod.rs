@@ -204,6 +204,11 @@ pub fn note(context: &Context, activity: &Activity, outcome: Outcome, exit_statu
     }
 }
 
+/// The last run that was recorded for the subject of `activity`.
+pub fn last_attempt(context: &Context, activity: &Activity) -> Option<Attempt> {
+    Records::open(&context.state_dir().ok()?).load(activity.kind, &activity.record_key())?.last
+}
+
 /// Raises an event for a command.
 pub fn tell(context: &Context, activity: &Activity, outcome: Outcome, text: &str) {
     enter(context, activity, outcome, text);

@@ -250,7 +250,9 @@ fn subjects(
     if subjects.is_empty() && newest.is_empty() {
         Err(Failure::usage("there are no snapshots yet, so there is nothing to rehearse"))
     } else if subjects.is_empty() && missing.is_empty() {
-        Err(Failure::usage("every job is paused, retired, or not covered, so there is nothing to rehearse")
+        let why =
+            if request.fleet { "paused, retired, or not covered by --fleet" } else { "paused or retired" };
+        Err(Failure::usage(format!("every job is {why}, so there is nothing to rehearse"))
             .hint("`lifeboat host list` shows them; a host that is named is drilled all the same"))
     } else {
         Ok((subjects, missing))

@@ -11,6 +11,7 @@ use crate::drill::record::{Drill, SCHEMA};
 use crate::drill::report::summary;
 use crate::drill::{evidence, saved};
 use crate::health::objectives::Objectives;
+use crate::health::record::Attempt;
 use crate::notify::alarm::advice;
 use crate::notify::event::Outcome as EventOutcome;
 use crate::notifying::standing::is_seen;
@@ -41,6 +42,19 @@ pub fn record_and_notify(one: &Rehearsal, id: &str, of_repository: &Activity, co
     activity.figures.recovery_seconds =
         (!one.is_sample && !one.snapshots.is_empty()).then_some(one.rto_seconds);
     let is_rescue = activity.kind == "restore";
+    // What a whole drill has found may lie outside the sample, so only another whole one can show that it is gone.
+    let is_open = |last: &Attempt| {
+        matches!(last.outcome, EventOutcome::Partial | EventOutcome::Damage) && !last.figures.is_sample
+    };
+    let is_failure_open =
+        one.is_sample && notifying::last_attempt(context, &activity).is_some_and(|last| is_open(&last));
+    if is_failure_open && matches!(one.verdict(), Verdict::Passed | Verdict::ObjectiveMissed) {
+        let name = escape::text(&one.name);
+        return context.output.note(&format!(
+            "the last whole drill of {name} has failed, and stands until a whole one passes"
+        ));
+    }
+    activity.figures.is_sample = one.is_sample && !is_failure_open;
     let (outcome, recorded) = match one.verdict() {
         // Nobody can make a real recovery quicker afterwards, or its data younger. The report has the figures.
         Verdict::ObjectiveMissed if is_rescue => (EventOutcome::Ok, EventOutcome::Ok),

@@ -143,7 +143,9 @@ fn conditions(args: &Args) -> String {
     );
     let sizes = [("--larger", args.larger), ("--smaller", args.smaller)];
     words.extend(sizes.iter().filter_map(|(name, size)| Some(format!("{name} {}", format::size((*size)?)))));
-    words.join(" ") + &time_options([("--newer", args.newer), ("--older", args.older)])
+    words.join(" ")
+        + &time_options([("--newer", args.newer), ("--older", args.older)])
+        + &args.filter.filter().to_string()
 }
 
 /// Prints one entry. `times` has the time of each snapshot, by its id.

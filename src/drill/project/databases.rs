@@ -81,10 +81,11 @@ impl Databases {
                 contents: contents.max().unwrap_or(Contents::Unknown),
             }
         };
-        let written = record.containers.iter().flat_map(|container| record.written_by(container));
         Self {
             root: root.to_owned(),
-            directories: outermost(written.filter(|path| !record.is_common(path))),
+            directories: outermost(
+                record.mounted().filter(|path| record.saves(path) && !record.is_common(path)),
+            ),
             replaced: loaded().filter_map(file_of).collect(),
             services: record
                 .containers

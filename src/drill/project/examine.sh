@@ -42,7 +42,9 @@ read_mysql() {
     MYSQL_PWD=$v
     ask -e 'DO 1' 2> /dev/null || end "$NOT_CHECKED" "the container's variables have no account that may log in"
   fi
-  checks=$(ask -e 'SELECT CONCAT("CHECK TABLE `", REPLACE(table_schema, "`", "``"), "`.`", REPLACE(table_name, "`", "``"), "`;")
+  # A CSV table counts as corrupt while it is open for writing, until it is next read.
+  checks=$(ask -e 'SELECT CONCAT(IF(engine = "CSV", "SELECT COUNT(*) FROM `", "CHECK TABLE `"),
+    REPLACE(table_schema, "`", "``"), "`.`", REPLACE(table_name, "`", "``"), "`;")
     FROM information_schema.tables WHERE table_type IN ("BASE TABLE", "SYSTEM VERSIONED")
     AND table_schema NOT IN ("mysql", "performance_schema", "sys")' 2>&1) || end 1 "$checks"
   [ -n "$checks" ] || [ "$user" = root ] || end "$NOT_CHECKED" "the account $user sees no table"

@@ -176,7 +176,7 @@ serve() {
   done
 }
 
-said_by() { "$runtime" logs --tail 3 "$1" 2>&1 | tr '\n' ' '; }
+said_by() { "$runtime" logs --tail 3 "$1" 2>&1 | tr '\n' ' ' | grep '[^ ]' || echo 'its log is empty'; }
 
 expect_running() {
   case $("$runtime" inspect --format '{{.State.Status}} {{.RestartCount}}' "$1") in

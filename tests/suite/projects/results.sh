@@ -45,6 +45,7 @@ table=$store/volumes/shop_rows/_data/$(pg -c 'VACUUM FREEZE kept' -c CHECKPOINT 
 docker stop maria
 docker start maria
 soon maria 'DO 1'
+maria 'CREATE TABLE shop.log (i int NOT NULL) ENGINE=CSV; INSERT INTO shop.log VALUES (1)'
 ends 0 "$LB" backup shop
 test "$(results)" = 'ledger passed other.db passed the data of cache not-checked the data of db passed the data of maria passed'
 grep 'Not checked: the data of cache' told
@@ -55,4 +56,7 @@ yes | head -c 8192 1<> "$table"
 yes | dd of="$store/volumes/shop_tables/_data/shop/kept.ibd" bs=16384 seek=5 count=1 iflag=fullblock conv=notrunc
 ends 0 "$LB" backup shop
 test "$(results)" = 'ledger failed other.db passed the data of cache not-checked the data of db failed the data of maria failed'
+grep 'ledger is damaged' told
+ends 0 "$LB" drill --sample 5%
+"$LB" status > told || :
 grep 'ledger is damaged' told

@@ -115,10 +115,11 @@ pub fn next_step(context: &Context, remedy: &Remedy) -> String {
     }
 }
 
-/// The notification text for damage: its extent, the first findings and advice. Empty if undamaged.
+/// The notification text for damage: its extent, the first findings and advice. Otherwise, what was not checked.
 pub fn alarm(report: &CheckReport, remedy: &Remedy, repository: &str) -> String {
     if report.failure() != Some(ErrorKind::Damage) {
-        return String::new();
+        let missed = report.checks.iter().filter(|check| check.is_not_checked() && check.is_required);
+        return Vec::from_iter(missed.map(CheckRecord::to_string)).join("\n");
     }
     let mut text = format!("{}.\n", extent(report));
     let damage = || report.findings.iter().filter(|finding| finding.severity == Severity::Damage);

@@ -6,8 +6,7 @@ case $?:$found in
     echo "remark: the integrity of the copy was not checked, because that needs its application's own code" >&2
     exit 0
     ;;
-  12[67]:*) status=127 ;;
-  *) status=$FLAWED ;;
+  12[67]:*) echo "the copy cannot be checked until sqlite3 is installed: $found" >&2 && exit 127 ;;
 esac
 printf '%s\n' "the copy is not sound: $found" >&2
-exit "$status"
+exit "$FLAWED"
