@@ -18,7 +18,7 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::dumps_in_instant;
 use crate::rescue::context::Context;
 use crate::rescue::project::steps::{EXAMINE, Steps, words};
-use crate::rescue::project::{attached, kind_in, note_orphans};
+use crate::rescue::project::{attached, kind_in, note_unstarted};
 use crate::rescue::record::{Finding, Rehearsal, Verdict};
 use crate::sys::process;
 use crate::system::action::CommandLine;
@@ -55,7 +55,7 @@ pub fn add(
             return databases;
         }
     };
-    note_orphans(&record, rehearsal);
+    note_unstarted(&record, rehearsal);
     let name = format!("lifeboat-{}", hex::encode(&blake3::hash(root.as_bytes()).as_bytes()[..8]));
     let (stem, own) = (format!("{name}-"), format!("{root}/.lifeboat-project"));
     // Variables that no service has, as those of secrets, come from the restored `.env`.

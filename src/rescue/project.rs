@@ -13,6 +13,7 @@ pub mod steps;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use crate::base::check::{CheckRecord, CheckResult};
 use crate::browse::cat::cat;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::root_of;
@@ -29,7 +30,7 @@ use crate::rescue::record::{Finding, Problem, Rehearsal, Verdict};
 use crate::sys::exact_path::bytes_of;
 use crate::system::container::compose::{PROJECT, listed};
 use crate::system::container::processes::supervisor;
-use crate::system::container::record::{Backing, DIRECTORY, FILE_NAME, KIND, RESOLVED_NAME, Record};
+use crate::system::container::record::{Backing, DIRECTORY, FAULTS, FILE_NAME, KIND, RESOLVED_NAME, Record};
 use crate::system::container::{Runtime, release};
 use crate::system::model::containers::Container;
 
@@ -52,7 +53,8 @@ pub fn read(
         .and_then(|()| attached(context, snapshot, FILE_NAME))
         .and_then(|bytes| {
             serde_json::from_slice(&bytes).map_err(|error| format!("its record cannot be read: {error}"))
-        });
+        })
+        .map(|record: Record| record.with_faults(attachment.details.get(FAULTS).map_or("", String::as_str)));
     Ok(found
         .inspect_err(|why| {
             job.find(Verdict::Partial, KIND, &attachment.name, format!("it was not started: {why}"))
@@ -82,8 +84,21 @@ fn entry_in(context: &Context<'_>, snapshot: &Snapshot, path: &Path) -> Option<O
     look_up(&reading, &root_of(snapshot).ok()?, &path).ok()
 }
 
-/// Tells `job` of the containers that ran, and that compose cannot create. Their files are restored.
-pub fn note_orphans(record: &Record, job: &mut Rehearsal) {
+/// Tells `job` of the containers that are not started: those that compose cannot create, and those that did not run at the
+/// backup. Their files are restored.
+pub fn note_unstarted(record: &Record, job: &mut Rehearsal) {
+    for one in
+        record.containers.iter().filter(|one| record.wanted().all(|other| other.service() != one.service()))
+    {
+        let subject = format!("the service {}", one.service());
+        match &one.fault {
+            Some(fault) => {
+                let why = format!("it {fault} before the backup, and is not started; repair or remove it");
+                job.record(CheckRecord::required(subject, CheckResult::not_checked(why)));
+            }
+            None => job.skip(subject, "it did not run at the backup; start it if it should"),
+        }
+    }
     for name in &record.orphans {
         let why = "it was not created, because no compose file has its service";
         job.add(Finding::new(Verdict::Partial, KIND, name, why).because(Problem::Machine));
@@ -125,7 +140,7 @@ impl Project {
     /// Looks at this machine. What cannot be done here becomes a finding of `job`.
     pub fn here(
         context: &Context<'_>,
-        record: Record,
+        mut record: Record,
         part: &Snapshot,
         wishes: Wishes,
         job: &mut Rehearsal,
@@ -149,6 +164,16 @@ impl Project {
         let present =
             found.as_ref().and_then(|(runtime, _)| runtime.containers(&["--filter", &label]).ok()?);
         let present = present.unwrap_or_default();
+        // A service that was stopped for the backup, and runs now, must not be down after going back.
+        if wishes.replaces && !record.is_stopped() {
+            for one in record
+                .containers
+                .iter_mut()
+                .filter(|one| ["always", "unless-stopped"].contains(&one.restart.as_str()))
+            {
+                one.is_running |= present.iter().any(|now| now.name == one.name && now.is_running);
+            }
+        }
         let installed = found.as_ref().and_then(|(runtime, _)| runtime.compose());
         // It may come with the packages or with the files.
         let program = installed
@@ -289,7 +314,7 @@ impl Project {
             let why = "a rescue only starts its services; `lifeboat drill` reads their databases";
             job.skip(format!("the data files of {}", record.name), why);
         }
-        note_orphans(record, job);
+        note_unstarted(record, job);
     }
 
     fn can_start(&self) -> bool {

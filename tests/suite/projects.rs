@@ -64,6 +64,12 @@ fn each_database_has_its_own_result_although_another_service_cannot_start() {
 
 #[test]
 #[ignore = "system"]
+fn a_service_that_did_not_run_at_the_backup_is_named_and_no_success_if_it_had_crashed() {
+    play("docker", case!("stopped"));
+}
+
+#[test]
+#[ignore = "system"]
 fn the_last_healthy_snapshot_is_offered_if_a_backup_ran_after_a_bad_upgrade() {
     play("docker", case!("unhealthy"));
 }

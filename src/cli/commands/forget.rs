@@ -184,6 +184,12 @@ pub fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &Request
     }
     let counted = format::counted(count as u64, "snapshot", "snapshots");
     output.text(&match (count, is_dry_run) {
+        (0, _) if plans.is_empty() && !args.host.is_empty() => {
+            format!(
+                "nothing to forget: no snapshot with a policy matches --host {}\n",
+                args.host.join(" --host ")
+            )
+        }
         (0, _) => "nothing to forget\n".to_owned(),
         (_, true) => format!("{counted} would be forgotten\n"),
         (_, false) if args.prune => format!("{counted} forgotten\n"),

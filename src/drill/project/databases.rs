@@ -48,6 +48,8 @@ struct Service {
     component: String,
     directories: Vec<PathBuf>,
     contents: Contents,
+    /// False if it did not run at the backup, so that a recovery does not start it.
+    is_wanted: bool,
 }
 
 pub struct Databases {
@@ -79,6 +81,7 @@ impl Databases {
                 component: component_of(container),
                 directories: record.written_by(container).collect(),
                 contents: contents.max().unwrap_or(Contents::Unknown),
+                is_wanted: record.wanted().any(|one| one.name == container.name),
             }
         };
         Self {
@@ -170,7 +173,11 @@ impl Databases {
             let result = match (service.contents, step.map(|step| (step.state, step.cause))) {
                 (Contents::SqliteFiles | Contents::Dumped, _) => continue,
                 (Contents::Unknown | Contents::OtherServer, Some(_)) => {
-                    CheckResult::not_checked("it only had to start")
+                    CheckResult::not_checked(if service.is_wanted {
+                        "it only had to start"
+                    } else {
+                        "it was not started"
+                    })
                 }
                 (_, Some((StepState::Done, _))) => CheckResult::Passed,
                 (_, Some((StepState::Failed, Some(Cause::NotChecked)))) => CheckResult::not_checked(why),

@@ -120,7 +120,7 @@ pub fn ask(
     let there: BTreeSet<String> = newest.iter().map(|one| host_of(one)).collect();
     if there.is_empty() {
         let which = if snapshot_list.unreadable.is_empty() { "snapshots" } else { "readable snapshots" };
-        return Err(none_that_old(None).unwrap_or_else(|| {
+        return Err(none_that_old(named.first()).or_else(|| none_that_old(None)).unwrap_or_else(|| {
             Failure::usage(format!("the repository has no {which}, so there is nothing to bring back"))
                 .hint("if they were deleted, see `lifeboat recover`")
         }));

@@ -43,7 +43,7 @@ pub fn offer_healthy(
         let Some(healthy) = last_healthy(&faults) else {
             let is_recent =
                 |at: &usize| snapshot.time.seconds - own[at + 1].time.seconds < UPGRADE_AGE_MAX_SECONDS;
-            if let Some(at) = last_before_upgrade(&images).filter(is_recent).filter(|_| replaces) {
+            if let Some(at) = last_before_upgrade(&images, &faults).filter(is_recent).filter(|_| replaces) {
                 context.output.warning(&format!(
                     "the newest snapshot was made after an upgrade, and does not undo it; the last one before is {}",
                     back_to(at)
@@ -84,12 +84,17 @@ fn service(line: &str) -> Option<&str> {
     line.split(' ').next()
 }
 
-/// The position of the last snapshot in which a service had another image than in the newest, given the `images` of each.
-fn last_before_upgrade(images: &[Vec<&str>]) -> Option<usize> {
-    let newest = images.last()?;
+/// The position of the last snapshot in which a service had another image than in the newest, and no more were broken, given
+/// the `images` and `faults` of each.
+fn last_before_upgrade(images: &[Vec<&str>], faults: &[Vec<&str>]) -> Option<usize> {
+    let (newest, lasting) = (images.last()?, faults.last()?);
+    let is_lasting = |fault: &&str| lasting.iter().any(|other| service(other) == service(fault));
     let differs =
         |line: &&str| !newest.contains(line) && newest.iter().any(|new| service(new) == service(line));
-    images.iter().rposition(|own| own.iter().any(differs))
+    images
+        .iter()
+        .zip(faults)
+        .rposition(|(own, faults)| own.iter().any(differs) && faults.iter().all(is_lasting))
 }
 
 /// The position of the last snapshot in which a service was well that is broken in the newest.
@@ -124,12 +129,13 @@ mod tests {
     }
 
     #[test]
-    fn an_upgrade_is_another_image_of_the_same_service() {
-        assert_eq!(
-            last_before_upgrade(&[vec!["web 1"], vec!["web 1"], vec!["web 2"], vec!["web 2"]]),
-            Some(1)
-        );
-        assert_eq!(last_before_upgrade(&[vec![], vec!["web 1", "old 3"], vec!["web 1", "db 2"]]), None);
+    fn an_upgrade_is_another_image_of_the_same_service_and_a_broken_one_is_not_offered() {
+        let images = [vec!["web 1"], vec!["web 3"], vec!["web 2"], vec!["web 2"]];
+        let mut faults = vec![vec![]; 4];
+        assert_eq!(last_before_upgrade(&images, &faults), Some(1));
+        faults[1].push("web kept restarting");
+        assert_eq!(last_before_upgrade(&images, &faults), Some(0));
+        assert_eq!(last_before_upgrade(&[vec!["web 1", "old 3"], vec!["web 1", "db 2"]], &faults[2..]), None);
     }
 
     #[test]

@@ -262,6 +262,16 @@ impl Record {
         (!program.is_empty()).then_some((directory, call))
     }
 
+    /// Gives the containers their faults, from the text of the detail [`FAULTS`].
+    pub fn with_faults(mut self, faults: &str) -> Self {
+        for one in &mut self.containers {
+            let mut lines = faults.lines().filter_map(|line| line.split_once(' '));
+            one.fault =
+                lines.find(|(service, _)| *service == one.service()).map(|(_, fault)| fault.to_owned());
+        }
+        self
+    }
+
     /// The containers that belong running. If none ran, the project may have been stopped for its backup.
     pub fn wanted(&self) -> impl Iterator<Item = &Container> {
         let is_stopped = self.is_stopped();
