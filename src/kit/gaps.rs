@@ -60,7 +60,9 @@ pub fn unsaved(
         let is_its = |one: &Series| {
             one.job.as_ref() == Some(name) && (may_be_shared || host_for_key(&one.host) == host_for_key(host))
         };
-        if repository.is_some_and(|repository| kit.opens(repository)) && !saved.iter().any(is_its) {
+        // Without a configured repository, an option or a variable names it, as it did for this host's kit.
+        let is_in_kit = repository.map_or(host_for_key(own) == host_for_key(&kit.host), |one| kit.opens(one));
+        if is_in_kit && !saved.iter().any(is_its) {
             unsaved.push((host.to_owned(), name.clone()));
         }
     }

@@ -277,7 +277,13 @@ fn read_each(context: &Context) -> Result<Document, Failure> {
     for snapshot in newest {
         let job = series(&snapshot);
         match read_one(&opened, &snapshot) {
-            Ok(Some((file, bytes))) => document.read.push(ReadFile { job, file, bytes }),
+            Ok(Some((file, bytes))) => {
+                if is_state(&file) && !snapshot.sources.is_empty() {
+                    let result = CheckResult::not_checked("its newest snapshot has only the system's state");
+                    document.not_checked.push(CheckRecord::optional(format!("the files of {job}"), result));
+                }
+                document.read.push(ReadFile { job, file, bytes });
+            }
             Ok(None) => document.problems.push(format!("{job} has no file that could be read")),
             Err(failure) => document.problems.push(format!("{job}: {}", failure.message())),
         }
@@ -289,6 +295,10 @@ fn read_each(context: &Context) -> Result<Document, Failure> {
     Ok(document)
 }
 
+fn is_state(path: &str) -> bool {
+    Path::new(path).starts_with(model::DIRECTORY)
+}
+
 /// Reads the first non-empty file, of the system's state only if there is no other, and returns its path and size.
 fn read_one(opened: &Opened<'_>, snapshot: &Snapshot) -> Result<Option<(String, u64)>, Failure> {
     let (reading, root) = (opened.reading()?, path_of(None)?);
@@ -298,9 +308,7 @@ fn read_one(opened: &Opened<'_>, snapshot: &Snapshot) -> Result<Option<(String, 
         if !is_readable || row.path_base64.is_some() {
             return Ok(());
         }
-        let is_state = Path::new(&row.path).starts_with(model::DIRECTORY);
-        found = Some(row);
-        if is_state {
+        if is_state(&found.insert(row).path) {
             return Ok(());
         }
         // Abort the listing: one file is enough.

@@ -11,7 +11,8 @@ use crate::kit::{Site, document};
 use crate::plan_runs::{has_script, on_a_terminal};
 use crate::program::{Sandbox, finish};
 use crate::seaweed::{OWNER, weed};
-use crate::world::assert_same;
+use crate::verdicts::expect;
+use crate::world::{World, assert_same};
 
 const PASSPHRASE: &str = "a passphrase for the safe";
 
@@ -141,6 +142,20 @@ fn a_kit_is_not_enough_for_a_job_in_another_repository() {
         assert!(run.status == Some(status) && run.stderr.contains("kit create --repo far"), "{run:?}");
     }
     site.ok(&["kit", "test", "--repo", "main"]);
+}
+
+#[test]
+fn a_job_without_a_backup_is_named_also_if_only_a_variable_names_the_repository() {
+    let world = World::new();
+    fs::create_dir_all(world.path(".config/lifeboat")).unwrap();
+    fs::write(world.path("notes"), "text").unwrap();
+    let job = |name: &str| format!("[job.{name}]\nsources = [{:?}]\n", world.path("notes"));
+    fs::write(world.path(".config/lifeboat/lifeboat.toml"), job("www") + &job("mail")).unwrap();
+    expect(&world.run(&["backup", "www"]), 0, "");
+    expect(&world.run(&["kit", "create", "--key-inside"]), 0, "");
+    expect(&world.run(&["kit", "test"]), 3, "mail: there is no backup yet");
+    expect(&world.run(&["backup", "mail"]), 0, "");
+    expect(&world.run(&["kit", "test"]), 0, "The kit is enough");
 }
 
 #[test]
