@@ -91,12 +91,17 @@ fn fault(item: &Value, now: Timestamp) -> Option<String> {
     let has_failed = (1..128).contains(&status)
         || [132, 134, 135, 139].contains(&status)
         || json::flag(state, "OOMKilled");
+    // Some programs answer `stop` with a failure. Had this one crashed, its restart policy would have started it again.
+    let policy = json::text(below(below(item, "HostConfig"), "RestartPolicy"), "Name");
+    let was_stopped = matches!(policy.as_deref(), Some("always" | "unless-stopped" | "on-failure"))
+        && below(item, "RestartCount").as_u64() == Some(0)
+        && json::text(state, "Error").is_none_or(|error| error.is_empty());
     if json::flag(state, "Restarting") || CRASH_LOOPS.iter().any(is_in_loop) {
         Some("kept restarting".into())
     } else if json::flag(state, "Running") {
         ["Health", "Healthcheck"].iter().any(is_unhealthy).then(|| "failed its health check".into())
     } else {
-        has_failed.then(|| format!("had exited with status {status}"))
+        (has_failed && !was_stopped).then(|| format!("had exited with status {status}"))
     }
 }
 
@@ -218,6 +223,19 @@ mod tests {
             let item =
                 serde_json::from_str(&format!(r#"{{"State": {{{state}}}, "RestartCount": {restarts}}}"#));
             assert_eq!(fault(&item.unwrap(), now).as_deref(), expected, "{state}");
+        }
+        for (policy, restarts, error, has_fault) in [
+            ("unless-stopped", 0, "", false),
+            ("unless-stopped", 0, "executable file not found", true),
+            ("on-failure", 3, "", true),
+            ("no", 0, "", true),
+        ] {
+            let item = serde_json::json!({
+                "State": {"ExitCode": 1, "Error": error},
+                "RestartCount": restarts,
+                "HostConfig": {"RestartPolicy": {"Name": policy}},
+            });
+            assert_eq!(fault(&item, now).is_some(), has_fault, "{item}");
         }
     }
 
