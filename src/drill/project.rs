@@ -31,6 +31,8 @@ use crate::system::model::containers::Container;
 const CONTAINERS: &str = "containers";
 const STOPPED: &str = "stopped";
 const START: &str = "start";
+/// Where the dumps of files go that no service is to see.
+const DUMPS_ASIDE: &str = "/.lifeboat-dumps/";
 const EXAMINE_INSIDE: &str = include_str!("project/examine.sh");
 const EXAMINE_OUTSIDE: &str = include_str!("project/examine_outside.sh");
 
@@ -73,7 +75,9 @@ pub fn add(
     let copy = ProjectCopy { context, snapshot, record: &record, runtime, steps, root: &root, own: &own };
     let loads = copy.direct_loads(file);
     let is_load = |name: &&String| loads.iter().any(|load| load.component == **name);
-    let before = file.component.keys().filter(|name| !is_load(name)).cloned().collect();
+    let is_aside = |load: &Component| load.file.as_ref().is_some_and(|path| path.starts_with(DUMPS_ASIDE));
+    let before = file.component.iter().filter(|(name, one)| !is_load(name) && !is_aside(one));
+    let before = before.map(|(name, _)| name.clone()).collect();
     let added =
         [(CONTAINERS.into(), copy.creating(before, rehearsal))].into_iter().chain(copy.starting(&loads));
     for (name, component) in added {
@@ -220,7 +224,7 @@ impl<'a> ProjectCopy<'a> {
             let is_late = instant.contains(&dump.name.as_str());
             if engine.is_file() {
                 // The services must start on what a rescue gives them.
-                load.file = is_late.then(|| format!("/.lifeboat-dumps/{name}"));
+                load.file = is_late.then(|| format!("{DUMPS_ASIDE}{name}"));
                 continue;
             }
             let container =

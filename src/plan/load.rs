@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::io::{BufReader, Read};
 use std::path::Path;
 
+use crate::base::check::CheckResult;
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::monitor::Event;
 use crate::browse::path::SnapPath;
@@ -17,6 +18,7 @@ use crate::database::cluster::recover::{Recovered, Supply, recover};
 use crate::database::error::LoadError;
 use crate::database::load::replaces_unasked;
 use crate::database::postgres::{needed_roles, sharing};
+use crate::database::sqlite::integrity;
 use crate::plan::error::StepError;
 use crate::plan::safeguards::Safeguards;
 use crate::plan::surroundings::{AsJob, Surroundings};
@@ -194,6 +196,10 @@ impl<'a> Loader<'a> {
                     let names = self.succeed(command, surroundings, None)?.text();
                     self.accounts.borrow_mut().extend([names.as_str(), "\n"]);
                 }
+                (Stdout::UncheckedSqlite, _) => {
+                    let printed = self.succeed(command, surroundings, None);
+                    settle(printed.and_then(|printed| self.check_sqlite(command, &printed.text())))?;
+                }
                 (Stdout::Dumped(format), slot) => {
                     let dumped = self.contents(command, format, surroundings)?;
                     *slot = Some(Comparison::new(dumped, &action.recorded));
@@ -241,6 +247,22 @@ impl<'a> Loader<'a> {
             settle(comparison.finish().map_err(|(cause, why)| LoadError::failed(why).because(cause)))?;
         }
         Ok(if accepted.is_empty() { Loaded::Now } else { Loaded::Flawed(accepted.join("\n")) })
+    }
+
+    /// Checks the file at the `path` that `command` has printed.
+    fn check_sqlite(&self, command: &CommandLine, path: &str) -> Result<(), LoadError> {
+        if path.is_empty() {
+            return Ok(());
+        }
+        let path = [command.chroot.as_deref().unwrap_or_default(), path].concat();
+        let (why, cause) = match integrity::check_copy(Path::new(&path), self.reading.interrupt) {
+            CheckResult::Passed => return Ok(()),
+            CheckResult::Failed { why } => (format!("the copy is damaged: {why}"), Cause::Flawed),
+            CheckResult::NotChecked { why } => {
+                (format!("the copy cannot be checked until sqlite3 is installed: {why}"), Cause::NotInstalled)
+            }
+        };
+        Err(LoadError::failed(why).because(cause))
     }
 
     fn recover(&self, recovery: &Recovery, surroundings: &dyn Surroundings) -> Result<Loaded, LoadError> {

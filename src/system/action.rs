@@ -338,6 +338,8 @@ pub enum Stdout {
     SharedQueries,
     /// The accounts that the chosen databases need, for the `through` of a later command.
     Accounts,
+    /// The path of a SQLite file that the command could not check, if any. The built-in SQLite checks it instead.
+    UncheckedSqlite,
 }
 
 impl Stdout {
@@ -473,7 +475,7 @@ impl CommandLine {
         }
         words.extend(self.argv.iter().map(|word| quote(word)));
         let line = match self.stdout {
-            Stdout::Ignored => words.join(" "),
+            Stdout::Ignored | Stdout::UncheckedSqlite => words.join(" "),
             Stdout::SharedRows | Stdout::SharedQueries => {
                 format!("{} > (several copies of the next command)", words.join(" "))
             }

@@ -73,3 +73,9 @@ fn a_service_that_did_not_run_at_the_backup_is_named_and_no_success_if_it_had_cr
 fn the_last_healthy_snapshot_is_offered_if_a_backup_ran_after_a_bad_upgrade() {
     play("docker", case!("unhealthy"));
 }
+
+#[test]
+#[ignore = "system"]
+fn a_sqlite_dump_is_drilled_and_rescued_on_a_machine_without_sqlite3() {
+    play("docker", case!("without_sqlite3"));
+}

@@ -4,6 +4,7 @@
 //! its indexes. The file is opened as its application would open it, so its journal or WAL is applied.
 
 use std::fs::File;
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
@@ -11,6 +12,7 @@ use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 
 use crate::base::check::CheckResult;
+use crate::base::hex::percent_encode_except;
 use crate::base::monitor::Interrupt;
 
 const HEADER: &[u8] = b"SQLite format 3\0";
@@ -43,15 +45,25 @@ pub fn check(path: &Path, size_bytes: u64, interrupt: &Interrupt) -> Option<Chec
     if has_super_journal(path) {
         return Some(CheckResult::not_checked("it was in a transaction with other databases"));
     }
-    Some(match open(path, interrupt).and_then(|database| first_damage(&database)) {
+    Some(result_of(path, OpenFlags::SQLITE_OPEN_READ_WRITE, interrupt))
+}
+
+/// The result for a dump at `path`. It has no journal or WAL, and none is created.
+pub fn check_copy(path: &Path, interrupt: &Interrupt) -> CheckResult {
+    let uri = format!("file:{}?immutable=1", percent_encode_except(path.as_os_str().as_bytes(), b"._-"));
+    result_of(Path::new(&uri), OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI, interrupt)
+}
+
+fn result_of(path: &Path, flags: OpenFlags, interrupt: &Interrupt) -> CheckResult {
+    match open(path, flags, interrupt).and_then(|database| first_damage(&database)) {
         Ok(damage) => damage.map_or(CheckResult::Passed, CheckResult::failed),
         Err(error) if is_damage(&error) => CheckResult::failed(error.to_string()),
         Err(error) => CheckResult::not_checked(error.to_string()),
-    })
+    }
 }
 
-fn open(path: &Path, interrupt: &Interrupt) -> rusqlite::Result<Connection> {
-    let mut database = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
+fn open(path: &Path, flags: OpenFlags, interrupt: &Interrupt) -> rusqlite::Result<Connection> {
+    let mut database = Connection::open_with_flags(path, flags)?;
     database.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
     database.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
     // The services are to start on the WAL that a rescue would give them.
@@ -175,6 +187,24 @@ mod tests {
             assert_eq!(result("app.db", &sql, |_| ()), Some("passed"), "{sql}");
             assert_eq!(result("app.db", &sql, zero_page(20)), Some("failed"), "{sql}");
         }
+    }
+
+    #[test]
+    fn a_dump_is_checked_and_gets_no_file_beside_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("a b?%41.lifeboat-restore");
+        let result = || check_copy(&path, &Interrupt::default()).word();
+        assert_eq!(result(), "not checked");
+        Connection::open(&path)
+            .unwrap()
+            .execute_batch(&["PRAGMA journal_mode = wal;", ROWS].concat())
+            .unwrap();
+        assert_eq!(result(), "passed");
+        let mut bytes = fs::read(&path).unwrap();
+        zero_page(20)(&mut bytes);
+        fs::write(&path, bytes).unwrap();
+        assert_eq!(result(), "failed");
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use crate::database::restore::files::beside;
 use crate::database::restore::{Restore, RestoreError, wrong};
 use crate::database::sqlite::{COPY, EXAMINE};
 use crate::system::action::task::STATUSES;
-use crate::system::action::{Action, CommandLine};
+use crate::system::action::{Action, CommandLine, Stdout};
 use crate::system::script::script;
 
 /// Fails if the destination is a directory, or if a program has open a file that `$3` says is replaced, since
@@ -22,8 +22,9 @@ const WRITE_SQLITE: &str = r#"umask 077; cat > "$1""#;
 /// is removed, because it would otherwise be applied to the new file.
 const PLACE_SQLITE: &str = script!("load/place.sh");
 
-/// Fails if the examination `$@` finds anything. It cannot run without the application's own functions,
-/// collations and tokenizers, and versions of SQLite differ in which of them it needs.
+/// Fails if the examination of `$1` by the other words finds anything. It cannot run without the application's own
+/// functions, collations and tokenizers, and versions of SQLite differ in which of them it needs. Prints `$1` if
+/// `sqlite3` is not installed.
 const EXAMINE_SQLITE: &str = script!("load/examine.sh");
 
 /// Copies tables from `$1` into `$2` by the statements that the query `$6` returns, unless the query `$7`
@@ -58,9 +59,13 @@ impl Restore<'_> {
         let expect = self.expectations(name).map(|one| &one.expect);
         if copy.is_none() || expect.is_some_and(|expect| expect.contains_key(EXAMINE)) {
             let examine = sqlite(&[EXAMINE]);
-            let words: Vec<&str> = examine.argv.iter().map(String::as_str).collect();
-            let script = target.script(&[STATUSES, EXAMINE_SQLITE].concat(), &words);
-            commands.push(CommandLine { env: examine.env.clone(), ..self.as_owner(script) });
+            let words: Vec<&str> = [&part].into_iter().chain(&examine.argv).map(String::as_str).collect();
+            let script = self.as_owner(target.script(&[STATUSES, EXAMINE_SQLITE].concat(), &words));
+            commands.push(CommandLine {
+                env: examine.env.clone(),
+                stdout: Stdout::UncheckedSqlite,
+                ..script
+            });
         }
         for (question, text) in expect.into_iter().flatten().filter(|(question, _)| *question != EXAMINE) {
             commands.push(target.must_print(&sqlite(&[question]), text));
