@@ -57,7 +57,10 @@ fn one_postgres_database_gets_only_its_roles_and_no_login_on_its_own_server() {
         "shop",
         "DROP TABLE t; DROP ROLE former, author; REVOKE payroll FROM intern; ALTER ROLE app NOLOGIN",
     );
-    expect(&restore_shop(&world, &["--replace"]), 0, "without login, password or membership: author");
+    pg_play(&own.dir, "postgres", "REVOKE CONNECT ON DATABASE shop FROM PUBLIC");
+    let replaced = restore_shop(&world, &["--replace"]);
+    expect(&replaced, 0, "without login, password or membership: author");
+    expect(&replaced, 0, "can again, as at the backup: intern\n");
     assert_eq!(roles(&own.dir), "app password in readers, author, intern login, payroll, readers");
     assert_eq!(pg_ask(&own.dir, "shop", "TABLE t"), "7");
 

@@ -27,5 +27,12 @@ END
   case $tries:$said in ?:*55006*) sleep 0.3 ;; *) fail 1 "$said" ;; esac
 done
 slots=$(echo "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE database = :'old'" | sql "$lobby" -v "old=$old")
+admitted=$(sql "$lobby" -v "name=$name" -v "old=$old" <<'END'
+SELECT string_agg(r.rolname, ', ' ORDER BY r.rolname) FROM pg_roles r, pg_database n, pg_database o
+WHERE n.datname = :'name' AND o.datname = :'old' AND r.rolcanlogin
+  AND has_database_privilege(r.oid, n.oid, 'CONNECT') > has_database_privilege(r.oid, o.oid, 'CONNECT');
+END
+)
 drop_all "$old" || exit 1
+[ -z "$admitted" ] || remark "these roles could not connect to $name, and can again, as at the backup: $admitted"
 [ -z "$slots" ] || remark "these replication slots are gone with the replaced database; set up their consumers anew: $slots"
