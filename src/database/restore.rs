@@ -180,6 +180,7 @@ impl Restore<'_> {
         }
         Action {
             recorded,
+            replaces: self.replaced_by(&task),
             connects_as_job: self.connects_as_job(),
             accepts_errors: self.target.accept,
             programs: self.target.bin_dir.clone(),
@@ -190,6 +191,21 @@ impl Restore<'_> {
             dump: Some(DumpTask { name: name.clone(), task: task.clone() }),
             ..Action::new(task.id(name), title, Stage::Databases, commands)
         }
+    }
+
+    /// The server and name, or the file, of the database that `task` replaces.
+    fn replaced_by(&self, task: &Task) -> Option<String> {
+        let Target { container, host, socket, port, path, rename, replace, .. } = self.target;
+        let name = match task {
+            Task::Load(name) | Task::Place(name) => Some(rename.as_ref().unwrap_or(name)),
+            Task::Whole if path.is_some() => rename.as_ref(),
+            Task::Whole => Some(&self.attachment.name),
+            _ => return None,
+        };
+        let container = container.as_ref().map(|inside| &inside.name);
+        let parts = [container, host.as_ref(), socket.as_ref(), port.as_ref(), path.as_ref(), name];
+        let parts: Vec<&str> = parts.into_iter().flatten().map(String::as_str).collect();
+        replace.then(|| format!("{} {}", self.engine.name(), parts.join(" ")))
     }
 
     fn connects_as_job(&self) -> bool {

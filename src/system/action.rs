@@ -85,6 +85,9 @@ pub struct Action {
     /// Set if the action replaces live data, so that a second run would discard what was written since the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overwrites: Option<Overwrite>,
+    /// Identifies the live database that the action replaces, so that other plans can tell that they replace the same.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaces: Option<String>,
     /// True if the effect is lost on reboot; see the module documentation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub volatile: bool,
@@ -159,6 +162,7 @@ impl Action {
             accepts_errors: false,
             repeatable: true,
             overwrites: None,
+            replaces: None,
             volatile: false,
             release: Vec::new(),
             needs: Vec::new(),

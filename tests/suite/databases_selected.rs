@@ -217,3 +217,65 @@ fn a_killed_plan_keeps_the_rows_written_after_its_load_into_sqlite() {
         );
     }
 }
+
+#[test]
+#[ignore = "system"]
+fn another_plan_keeps_the_database_that_a_failed_run_has_loaded_and_restores_the_rest() {
+    if !are_there(PG_PROGRAMS) {
+        return;
+    }
+    let world = World::new();
+    let pg = pg_new(&world.path("pg"));
+    let rows = |name: &str| pg_ask(&pg.dir, name, "SELECT string_agg(i::text, ',' ORDER BY i) FROM t");
+    let write = |name: &str| pg_play(&pg.dir, name, "INSERT INTO t VALUES (8)");
+    for name in ["shop", "blog"] {
+        pg_play(&pg.dir, "postgres", &format!("CREATE DATABASE {name}"));
+        pg_play(&pg.dir, name, "CREATE TABLE t AS SELECT 7 AS i");
+    }
+    configure(&world, &format!("engine = 'postgres'\nuser = 'postgres'\nsocket = {:?}", pg.dir));
+    back_up(&world);
+    let apply = |name: &str, keys: &str, probe: &str, more: &[&str]| {
+        let plan = format!(
+            "schema = 'lifeboat.plan-file/1'\nname = '{name}'\nsnapshot = 'latest'\n\
+             [target]\nkind = 'running-system'\n[component.data]\nkind = 'databases'\nmethod = 'replace'\n{keys}\n\
+             [component.probe]\nkind = 'command'\nneeds = ['data']\nrun = ['{probe}']\n"
+        );
+        fs::write(world.path("plan.toml"), plan).unwrap();
+        run(&world, &[&["plan", "apply", "plan.toml", "--confirm", &this_machine()], more].concat())
+    };
+    expect(&apply("back", "databases = ['shop']", "false", &[]), 1, "");
+    ["shop", "blog"].into_iter().for_each(write);
+
+    expect(&apply("aside", "databases = ['shop']\nas = 'copy'", "true", &[]), 0, "");
+    expect(&apply("back", "databases = ['blog']", "true", &[]), 0, "");
+    assert_eq!(["shop", "blog", "copy"].map(rows), ["7,8", "7", "7"]);
+
+    write("blog");
+    let both = "databases = ['shop', 'blog']";
+    let refused = apply("renamed", both, "true", &[]);
+    expect(&refused, 13, "put the database shop in place");
+    assert_eq!(["shop", "blog"].map(rows), ["7,8", "7,8"]);
+    let hint = refused.stderr.split_once("present data, add ").unwrap().1.split_once(';').unwrap().0;
+    let options: Vec<&str> = hint.split(' ').map(|word| word.trim_matches('\'')).collect();
+    expect(&apply("renamed", both, "true", &options), 0, "");
+    assert_eq!(["shop", "blog"].map(rows), ["7,8", "7"]);
+}
+
+#[test]
+#[ignore = "system"]
+fn a_sqlite_dump_is_restored_where_sqlite3_is_not_installed() {
+    if !are_there(&["sqlite3"]) {
+        return;
+    }
+    let world = World::new();
+    let open = |name: &str| rusqlite::Connection::open(world.path(name)).unwrap();
+    open("shop.db").execute_batch("PRAGMA journal_mode = wal; CREATE TABLE t AS SELECT 7 AS i").unwrap();
+    configure(&world, &format!("engine = 'sqlite'\npath = {:?}", world.path("shop.db")));
+    back_up(&world);
+    let (to, programs) = (world.path("new/shop.db"), world.path("no-programs"));
+    fs::create_dir(&programs).unwrap();
+    let words = ["database", "restore", "latest", "main", "--to", text(&to), "--bin-dir", text(&programs)];
+    expect(&run(&world, &words), 0, "");
+    assert_eq!(fs::read_dir(world.path("new")).unwrap().count(), 1);
+    assert_eq!(open("new/shop.db").query_row("SELECT i FROM t", [], |row| row.get(0)), Ok(7));
+}

@@ -82,6 +82,7 @@ fn an_empty_selection_names_the_filter_that_emptied_it() {
         ("growth --until 2001-01-01", 2, "--until 2001-01-01"),
         ("ls 2001-01-01", 2, "2001-01-01: no snapshot is that old"),
         ("restore latest --target out --exclude source", 2, "excluded by source"),
+        ("drill --fleet", 2, "not covered by --fleet"),
         ("rescue --target out --before 2001-01-01", 2, "no snapshot matches --before 2001-01-01"),
     ] {
         let run = world.run(&Vec::from_iter(line.split(' ')));

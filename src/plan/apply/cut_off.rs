@@ -1,5 +1,6 @@
 //! Finds stalled runs: those that were interrupted, or stopped at a failed or waiting step.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::base::time::Timestamp;
@@ -8,13 +9,11 @@ use crate::plan::apply::keep::open_journal;
 use crate::plan::apply::log::{self, Past};
 use crate::plan::apply::record::directory;
 use crate::plan::apply::record::listed;
-use crate::plan::artefact::{Plan, Step, Work};
+use crate::plan::artefact::Plan;
 use crate::plan::error::PlanError;
-use crate::plan::file::model::TargetKind;
 use crate::sys::file::remove_if_present;
 use crate::sys::journal;
 use crate::sys::lock::{Lock, LockError};
-use crate::system::action::task::Task;
 
 /// A run that can be resumed.
 #[derive(Clone, Debug, serde::Serialize)]
@@ -26,9 +25,9 @@ pub struct InterruptedRun {
     pub began: Timestamp,
     pub steps_done: usize,
     pub steps: usize,
-    /// True if it has put a database in place, or may have.
+    /// The ids of the steps that are done, or may be.
     #[serde(skip)]
-    pub has_loaded: bool,
+    pub acted: BTreeSet<String>,
 }
 
 impl InterruptedRun {
@@ -61,16 +60,6 @@ pub fn give_up(state_dir: &Path, id: &str) -> Result<(), PlanError> {
     keep::end(state_dir, id)
 }
 
-/// The steps of `plan` that put a database in place on the running system.
-pub(super) fn live_loads(plan: &Plan) -> impl Iterator<Item = &Step> {
-    let is_live = plan.content.target.kind == TargetKind::RunningSystem;
-    plan.content.steps.iter().filter(move |step| {
-        let Work::Action(action) = &step.work else { return false };
-        is_live
-            && (action.overwrites.is_some() || matches!(action.task(), Some(Task::Place(_) | Task::Whole)))
-    })
-}
-
 fn examine(state_dir: &Path, id: &str) -> Option<InterruptedRun> {
     let path = open_journal(state_dir, id);
     let records = journal::read(&path).ok()?.records;
@@ -80,8 +69,7 @@ fn examine(state_dir: &Path, id: &str) -> Option<InterruptedRun> {
         return None;
     }
     let plan = Plan::read(&directory(state_dir).join(format!("{id}.json"))).ok()?;
-    let has_acted = |id: &str| past.steps.get(id).is_some_and(|known| known.in_doubt || known.done.is_some());
-    let has_loaded = live_loads(&plan).any(|step| has_acted(&step.id));
+    let acted = past.steps.iter().filter(|(_, known)| known.in_doubt || known.done.is_some());
     Some(InterruptedRun {
         plan: id.to_owned(),
         name: plan.content.name,
@@ -89,6 +77,6 @@ fn examine(state_dir: &Path, id: &str) -> Option<InterruptedRun> {
         began: past.began,
         steps_done: past.steps.values().filter(|step| step.done.is_some()).count(),
         steps: plan.content.steps.len(),
-        has_loaded,
+        acted: acted.map(|(id, _)| id.clone()).collect(),
     })
 }

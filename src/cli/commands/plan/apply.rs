@@ -12,8 +12,9 @@ use crate::cli::commands::plan::ApplyArgs;
 use crate::cli::commands::plan::build::of_file;
 use crate::notifying::{self, Activity};
 use crate::plan::apply::context::{Context as RunContext, Options};
+use crate::plan::apply::predecessors::{self, RepeatedLoads};
 use crate::plan::apply::record::{Outcome as RunOutcome, RunRecord};
-use crate::plan::apply::{apply, choose, overwrite};
+use crate::plan::apply::{apply, choose};
 use crate::plan::artefact::Plan;
 use crate::plan::explain::{estimate, verdict};
 use crate::plan::forecast::State;
@@ -35,25 +36,31 @@ pub fn run(args: &ApplyArgs, context: &Context) -> CommandResult {
     if args.dry_run {
         return dry_run(&plan, &options, context);
     }
-    if let Some((run, step)) = overwrite::undecided_load(&state_dir, &plan, &options)? {
-        let text = format!(
-            "nothing was changed: the unfinished run of {}, of another version of this plan, may have put a database in \
-             place already, and loading it again would discard what was written since",
-            format::timestamp(run.began)
-        );
-        let component = escape::shell(&step.component);
-        let hint =
-            format!("to keep the present data, add --assume-done {component}; to load again, add --restart");
-        return Err(Failure::new(ErrorKind::Waiting, text).hint(hint));
+    if let Some(loads) = predecessors::repeated_loads(&state_dir, &plan, &options)? {
+        return Err(refusal(&loads));
     }
     let of_repository = Activity::of_repository("restore", &context.repository(None)?);
     let mut activity = Activity { name: plan.content.name.clone(), ..of_repository };
     activity.fact("plan", plan.short());
     notifying::reported(context, activity, |activity| {
         let outcome = execute(args, context, &plan, &options, &mut activity.found)?;
-        overwrite::supersede(&state_dir, &plan)?;
+        predecessors::supersede(&state_dir, &plan)?;
         Ok(outcome)
     })
+}
+
+fn refusal(loads: &RepeatedLoads) -> Failure {
+    let text = format!(
+        "nothing was changed: the unfinished run of {} ({}) may have done this already, and doing it again would discard \
+         what was written since: {}",
+        escape::text(&loads.name),
+        format::timestamp(loads.began),
+        escape::text(&loads.titles.join("; "))
+    );
+    let options: Vec<String> =
+        loads.done.iter().map(|id| format!("--assume-done {}", escape::shell(id))).collect();
+    let hint = format!("to keep the present data, add {}; to load again, add --restart", options.join(" "));
+    Failure::new(ErrorKind::Waiting, text).hint(hint)
 }
 
 /// Whether `path` is a hand-written plan file rather than a built plan.
