@@ -42,7 +42,8 @@ up
 soon pg -c 'CREATE TABLE kept AS SELECT generate_series(1, 1000)'
 soon maria 'CREATE DATABASE shop; CREATE TABLE shop.kept SELECT seq FROM shop.seq_1_to_5000; FLUSH TABLES shop.kept FOR EXPORT'
 table=$store/volumes/shop_rows/_data/$(pg -c 'VACUUM FREEZE kept' -c CHECKPOINT -c "SELECT pg_relation_filepath('kept')")
-docker stop maria
+# After a kill, the redo log would still have the whole table, and repair the damage below.
+docker stop -t 120 maria
 docker start maria
 soon maria 'DO 1'
 maria 'CREATE TABLE shop.log (i int NOT NULL) ENGINE=CSV; INSERT INTO shop.log VALUES (1)'
