@@ -270,6 +270,12 @@ pub enum RootFound {
 }
 
 impl Content {
+    /// How the version that built the plan compares with `version`.
+    pub fn compare_tool(&self, version: &str) -> std::cmp::Ordering {
+        let number = |part: &str| part.parse().unwrap_or(u64::MAX);
+        self.tool.split('.').map(number).cmp(version.split('.').map(number))
+    }
+
     /// Whether the plan and its components meet `objective`. `time` returns the expected and worst-case
     /// seconds for a component or, given `None`, for the whole plan.
     pub fn verdicts(&self, objective: Objective, time: impl Fn(Option<&Part>) -> (f64, f64)) -> Vec<Verdict> {

@@ -35,9 +35,7 @@ pub fn changes(plan: &Plan, indexed: &IndexedRepository, is_begun: bool) -> Resu
         }
     }
     // The plans of earlier releases keep working.
-    let numbers =
-        |version: &str| Vec::from_iter(version.split('.').map(|part| part.parse().unwrap_or(u64::MAX)));
-    if numbers(&content.tool) > numbers(env!("CARGO_PKG_VERSION")) {
+    if content.compare_tool(env!("CARGO_PKG_VERSION")).is_gt() {
         changes.push(format!(
             "it was built by lifeboat {}, and this is {}",
             content.tool,

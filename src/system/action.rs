@@ -195,6 +195,11 @@ impl Action {
         self.dump.as_ref().map(|dump| &dump.task)
     }
 
+    /// True if this action gives a database its final name or path.
+    pub fn places_database(&self) -> bool {
+        matches!(self.task(), Some(Task::Place(_) | Task::Whole))
+    }
+
     /// True if this action compares the values in a database with those in its dump.
     pub fn compares_contents(&self) -> bool {
         let Operation::Run { commands } = &self.operation else { return false };

@@ -3,8 +3,11 @@
 use std::fs;
 use std::path::Path;
 
+use lifeboat::plan::artefact::{Plan, Work};
+
 use crate::databases::{
-    MARIADB_PROGRAMS, PG_PROGRAMS, back_up, configure, mariadb_ask, mariadb_new, pg_ask, pg_new, run, text,
+    MARIADB_PROGRAMS, PG_PROGRAMS, back_up, configure, json, mariadb_ask, mariadb_new, pg_ask, pg_new, run,
+    text,
 };
 use crate::killing::Killer;
 use crate::program::Run;
@@ -278,4 +281,47 @@ fn a_sqlite_dump_is_restored_where_sqlite3_is_not_installed() {
     expect(&run(&world, &words), 0, "");
     assert_eq!(fs::read_dir(world.path("new")).unwrap().count(), 1);
     assert_eq!(open("new/shop.db").query_row("SELECT i FROM t", [], |row| row.get(0)), Ok(7));
+}
+
+#[test]
+#[ignore = "system"]
+fn a_killed_plan_of_an_earlier_release_keeps_later_rows_too() {
+    if !are_there(&["sqlite3"]) {
+        return;
+    }
+    let world = World::new();
+    let open = || rusqlite::Connection::open(world.path("shop.db")).unwrap();
+    let change = |sql: &str| open().execute_batch(sql).unwrap();
+    let sum = || open().query_row("SELECT total(i) FROM t", [], |row| row.get::<_, f64>(0)).unwrap() as u32;
+    change("CREATE TABLE t AS SELECT 7 AS i");
+    configure(&world, &format!("engine = 'sqlite'\npath = {:?}", world.path("shop.db")));
+    back_up(&world);
+    let file = "schema = 'lifeboat.plan-file/1'\nname = 'back'\n[target]\nkind = 'running-system'\n\
+        [component.databases]\nkind = 'databases'\nmethod = 'replace'\n";
+    fs::write(world.path("plan.toml"), file).unwrap();
+    json(&world, &["plan", "build", "plan.toml", "--json"]);
+    let Plan { mut content, forecast, .. } = lifeboat::plan::saved::newest(&world.path("state")).unwrap();
+    content.tool = "0.2.0".into();
+    for step in &mut content.steps {
+        if let Work::Action(action) = &mut step.work {
+            (action.overwrites, action.replaces) = (None, None);
+        }
+    }
+    Plan::new(content, forecast).unwrap().write(&world.path("earlier.json")).unwrap();
+
+    let (killer, host, mut loaded) = (Killer::new(), this_machine(), 0);
+    let apply = ["plan", "apply", "earlier.json", "--confirm", &host];
+    for at in 1.. {
+        change("DELETE FROM t");
+        if !killer.kills(world.command(&[&apply[..], &["--restart"]].concat()), "*/plans/*.journal", at) {
+            break;
+        }
+        if sum() == 7 {
+            change("INSERT INTO t VALUES (8)");
+            let continued = run(&world, &apply);
+            assert!(matches!(continued.status, Some(0 | 13)) && sum() == 15, "write {at}: {continued:?}");
+            loaded += 1;
+        }
+    }
+    assert!(loaded > 0);
 }

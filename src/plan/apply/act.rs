@@ -175,8 +175,7 @@ impl Shared<'_> {
         if in_doubt && self.needs_decision(step, action) {
             return if loader.is_done(action, &runner)? { Ok(Completion::Already) } else { Err(doubt(step)) };
         }
-        // Only on a running system can anybody have written since an earlier attempt.
-        if action.overwrites.is_some() && context.plan.content.target.kind == TargetKind::RunningSystem {
+        if self.may_overwrite(action) {
             self.admit_overwrite(step, attempt, in_doubt, loader.generation(action, &runner)?)?;
         }
         // A script cannot always tell its own earlier work from somebody else's.

@@ -10,9 +10,21 @@ use crate::plan::apply::log::Line;
 use crate::plan::apply::shared::Shared;
 use crate::plan::artefact::Step;
 use crate::plan::error::StepError;
+use crate::plan::file::model::TargetKind;
 use crate::sys::parallel::lock;
+use crate::system::action::Action;
+
+/// The first version whose plans say which actions replace live data.
+const OVERWRITES_SINCE: &str = "0.4.0";
 
 impl Shared<'_> {
+    /// Whether `action` may replace data that somebody has written since an earlier attempt.
+    pub(super) fn may_overwrite(&self, action: &Action) -> bool {
+        let content = &self.context.plan.content;
+        let is_unmarked = content.compare_tool(OVERWRITES_SINCE).is_lt() && action.places_database();
+        content.target.kind == TargetKind::RunningSystem && (action.overwrites.is_some() || is_unmarked)
+    }
+
     /// Lets an `attempt` of `step` replace the live data, whose present `generation` is as `action::Overwrite` describes it.
     pub(super) fn admit_overwrite(
         &self,

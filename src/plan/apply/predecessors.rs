@@ -16,7 +16,6 @@ use crate::plan::artefact::{Plan, Step, Work};
 use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
 use crate::system::action::Action;
-use crate::system::action::task::Task;
 
 /// The loads of a plan that an unfinished run may have made already.
 pub struct RepeatedLoads {
@@ -95,10 +94,8 @@ fn actions(plan: &Plan) -> impl Iterator<Item = (&Step, &Action)> {
 /// The steps of `plan` that put a database in place on the running system.
 fn live_loads(plan: &Plan) -> impl Iterator<Item = (&Step, &Action)> {
     let is_live = plan.content.target.kind == TargetKind::RunningSystem;
-    actions(plan).filter(move |(_, action)| {
-        is_live
-            && (action.overwrites.is_some() || matches!(action.task(), Some(Task::Place(_) | Task::Whole)))
-    })
+    actions(plan)
+        .filter(move |(_, action)| is_live && (action.overwrites.is_some() || action.places_database()))
 }
 
 /// The loads that `plan` would repeat, unless `options` or its own journal say what to do about them.
