@@ -41,7 +41,8 @@ class Rule:
     system: bool = False
 
     def insert_switch(self) -> None:
-        path, switch = TREE / "src" / self.file, f'crate::base::without("{self.name}")'
+        engine = "crate" if self.file.startswith("engine/") else "engine"
+        path, switch = TREE / "src" / self.file, f'{engine}::base::without("{self.name}")'
         if self.function:
             pattern, new = rf"fn {self.function}\b[^{{]*\{{", rf"\g<0> if {switch} {{ return {self.returns}; }}"
         else:

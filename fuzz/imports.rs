@@ -2,13 +2,13 @@
 
 use std::io;
 
-use lifeboat::remake::import::restic::node::{Node, Trees};
-use lifeboat::remake::import::tar::entry::meaning;
-use lifeboat::remake::import::tar::members::Members;
-use lifeboat::repo::tree::check_entry;
-use lifeboat::repo::wal::records::{Header, Scanner, summarise};
-use lifeboat::repo::wal::tablespace::Hidden;
-use lifeboat::sys::meta::owners::Owners;
+use engine::remake::import::restic::node::{Node, Trees};
+use engine::remake::import::tar::entry::meaning;
+use engine::remake::import::tar::members::Members;
+use engine::repo::tree::check_entry;
+use engine::repo::wal::records::{Header, Scanner, summarise};
+use engine::repo::wal::tablespace::Hidden;
+use engine::sys::meta::owners::Owners;
 
 /// Each header of `input` gets the right checksum. A member's data are exactly its extents, which lie in order
 /// inside the file.

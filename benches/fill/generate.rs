@@ -8,29 +8,29 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lifeboat::base::ids::{ChunkId, ChunkKind, ObjectHash};
-use lifeboat::base::role::Role;
-use lifeboat::base::time::{Clock as _, Timestamp};
-use lifeboat::compress::Compressor;
-use lifeboat::crypto::derive::random_bytes;
-use lifeboat::crypto::identities::IdentitySet;
-use lifeboat::crypto::prompts::{NoPrompts, Prompts};
-use lifeboat::index::rows::PackRow;
-use lifeboat::index::segment::SegmentRows;
-use lifeboat::maintain::collect::segments;
-use lifeboat::pack::reader::{chunk_id, pack_key};
-use lifeboat::pack::writer::PackWriter;
-use lifeboat::repo::config::Config;
-use lifeboat::repo::keys::keyring::Keyring;
-use lifeboat::repo::keys::slots::NewSlot;
-use lifeboat::repo::open::{LocalPaths, Repository};
-use lifeboat::repo::snapshot::{self, RootChunks};
-use lifeboat::repo::tree::{ChunkList, Entry, EntryKind, encode_entry};
-use lifeboat::store::client::Client;
-use lifeboat::store::key::Key;
-use lifeboat::store::side::share::Share;
-use lifeboat::sys::clock::SystemClock;
-use lifeboat::sys::{parallel, process};
+use engine::base::ids::{ChunkId, ChunkKind, ObjectHash};
+use engine::base::role::Role;
+use engine::base::time::{Clock as _, Timestamp};
+use engine::compress::Compressor;
+use engine::crypto::derive::random_bytes;
+use engine::crypto::identities::IdentitySet;
+use engine::crypto::prompts::{NoPrompts, Prompts};
+use engine::index::rows::PackRow;
+use engine::index::segment::SegmentRows;
+use engine::maintain::collect::segments;
+use engine::pack::reader::{chunk_id, pack_key};
+use engine::pack::writer::PackWriter;
+use engine::repo::config::Config;
+use engine::repo::keys::keyring::Keyring;
+use engine::repo::keys::slots::NewSlot;
+use engine::repo::open::{LocalPaths, Repository};
+use engine::repo::snapshot::{self, RootChunks};
+use engine::repo::tree::{ChunkList, Entry, EntryKind, encode_entry};
+use engine::store::client::Client;
+use engine::store::key::Key;
+use engine::store::side::share::Share;
+use engine::sys::clock::SystemClock;
+use engine::sys::{parallel, process};
 
 const FOLDER_NIGHTS: u64 = 32;
 
@@ -55,7 +55,7 @@ impl Shape {
 
 /// Fills `work/repo`, which `work/identity` opens.
 pub fn fill(work: &Path, shape: Shape) -> Result<(), Failure> {
-    let store = lifeboat::store::open(&work.join("repo").to_string_lossy(), false, &Default::default())?;
+    let store = engine::store::open(&work.join("repo").to_string_lossy(), false, &Default::default())?;
     let client = Client::new(store)?.with_sides(Share::USUAL, None);
     let prompts: Arc<dyn Prompts> = Arc::new(NoPrompts);
     let identities = IdentitySet::parse(&std::fs::read(work.join("identity"))?, "identity", &prompts)?;

@@ -9,11 +9,11 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 
 use clap::{Args as _, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use config::global::{GLOBAL_HEADING, GlobalArgs};
+use engine::sys::home::Home;
 
 use crate::cli::typed::{doubts_of_options, with_home};
 use crate::cli::{commands, other_tools};
-use crate::settings::global::{GLOBAL_HEADING, GlobalArgs};
-use crate::sys::home::Home;
 
 const ABOUT: &str = "Encrypted, deduplicated backups, and restores that can be relied on";
 
@@ -241,9 +241,9 @@ commands! {
 #[cfg(test)]
 mod tests {
     use clap::{CommandFactory, Parser};
+    use config::environment::VARIABLES;
 
     use super::Cli;
-    use crate::settings::environment::VARIABLES;
 
     /// Visits every command with its path, such as `lifeboat key add`.
     fn each(command: &clap::Command, visit: &mut impl FnMut(&clap::Command)) {

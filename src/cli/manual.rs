@@ -8,13 +8,13 @@ use std::io;
 
 use clap_mangen::Man;
 use clap_mangen::roff::{Roff, bold, italic, roman};
+use config::SYSTEM_FILE;
+use config::environment::VARIABLES;
+use config::global::GLOBAL_HEADING;
+use engine::base::error_kind::ErrorKind;
 
-use crate::base::error_kind::ErrorKind;
 use crate::cli::guides::{GUIDES, roff};
 use crate::cli::manual_files;
-use crate::settings::SYSTEM_FILE;
-use crate::settings::environment::VARIABLES;
-use crate::settings::global::GLOBAL_HEADING;
 
 #[derive(Clone, Debug)]
 pub struct Page {

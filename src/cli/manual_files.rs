@@ -1,12 +1,12 @@
 //! Manual pages for hand-written files: Markdown text plus the keys from the validation schemas.
 
 use clap_mangen::roff::{Roff, bold, roman};
+use config::model::Settings;
+use recovery::plan::file::schema::FILE as PLAN_FILE;
+use recovery::runbook::schema::FILE as RUNBOOK;
+use support::schema::{Field, Kind};
 
 use crate::cli::guides;
-use crate::plan::file::schema::FILE as PLAN_FILE;
-use crate::runbook::schema::FILE as RUNBOOK;
-use crate::schema::{Field, Kind};
-use crate::settings::model::Settings;
 
 /// Each page's name, Markdown text and schema.
 const PAGES: [(&str, &str, &[Field]); 3] = [
@@ -98,8 +98,9 @@ fn entry(field: &Field, path: &str, roff: &mut Roff) {
 
 #[cfg(test)]
 mod tests {
+    use recovery::runbook::lint::{Context, lint};
+
     use super::PAGES;
-    use crate::runbook::lint::{Context, lint};
 
     #[test]
     fn the_examples_have_no_mistakes() {
@@ -107,9 +108,9 @@ mod tests {
             let (_, example) = markdown.split_once("```toml\n").unwrap();
             example.strip_suffix("```\n").unwrap()
         });
-        let settings = crate::settings::check::check(configuration);
+        let settings = config::check::check(configuration);
         assert_eq!(settings.unwrap_or_else(|mistakes| panic!("{mistakes:#?}")).job.len(), 2);
-        let plan = crate::plan::file::check::check(plan);
+        let plan = recovery::plan::file::check::check(plan);
         plan.unwrap_or_else(|mistakes| panic!("{mistakes:#?}"));
         assert_eq!(lint("shop", runbook, &Context::default()).1, []);
     }

@@ -1,4 +1,4 @@
-//! Floor 17: the command line.
+//! The command line.
 //!
 //! The flags (`args`), the environment and the `terminal` make an `app::context`. A module in `commands` calls the lower
 //! floors with it, and prints the result. The command line is part of the library rather than the binary, so that tests
@@ -28,19 +28,19 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::CommandFactory as _;
+use config::environment::Environment;
+use context::Context;
+use context::deadline::Deadline;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::rotation;
+use engine::base::error_kind::ErrorKind;
+use engine::base::setbacks;
+use engine::sys::clock::SystemClock;
+use engine::sys::{process, signal, watchdog};
+use operations::notify;
 
-use crate::app::context::Context;
-use crate::app::deadline::Deadline;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::rotation;
-use crate::base::error_kind::ErrorKind;
-use crate::base::setbacks;
 use crate::cli::args::{Cli, Command};
 use crate::cli::commands::wal::fetch;
-use crate::notifying;
-use crate::settings::environment::Environment;
-use crate::sys::clock::SystemClock;
-use crate::sys::{process, signal, watchdog};
 
 pub fn main() -> ExitCode {
     panic::set_hook(Box::new(report_panic));
@@ -102,7 +102,7 @@ fn run(typed: Vec<OsString>, environment: Environment) -> u8 {
     }
     // Monitoring systems wait for the answer, so these commands do not wait for a mail server.
     if !matches!(cli.command, Command::Status(_) | Command::Monitor(_) | Command::Wal(_)) {
-        notifying::finish(&context, status);
+        notify::finish(&context, status);
     }
     status
 }
@@ -264,7 +264,7 @@ fn report_panic(info: &panic::PanicHookInfo<'_>) {
         std::io::stderr().lock(),
         "lifeboat: internal error: {}{place}\nhint: this is a bug in lifeboat {}; nothing that was stored is \
          lost. Please report it with this message and the command\n",
-        crate::text::escape::lines(message),
+        engine::text::escape::lines(message),
         env!("CARGO_PKG_VERSION"),
     );
 }

@@ -11,16 +11,15 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use context::console::{Progress, ProgressOptions};
+use engine::base::monitor::{Event, Monitor};
+use engine::store::counters::Counters;
+use engine::sys::parallel::lock;
+use engine::sys::status_line::{StatusLine, say};
+use engine::sys::terminal;
+use engine::text::table::{Shrink, fit};
+use engine::text::{escape, format};
 use unicode_width::UnicodeWidthStr;
-
-use crate::app::console::{Progress, ProgressOptions};
-use crate::base::monitor::{Event, Monitor};
-use crate::store::counters::Counters;
-use crate::sys::parallel::lock;
-use crate::sys::status_line::{StatusLine, say};
-use crate::sys::terminal;
-use crate::text::table::{Shrink, fit};
-use crate::text::{escape, format};
 
 /// Interval between two redraws.
 const TICK: Duration = Duration::from_millis(100);
@@ -248,11 +247,11 @@ mod tests {
     use std::sync::atomic::Ordering;
     use std::time::Duration;
 
+    use context::console::Progress as _;
+    use engine::base::monitor::{Event, Monitor};
     use unicode_width::UnicodeWidthStr;
 
     use super::{ProgressLine, ProgressOptions, Rate, lock, width};
-    use crate::app::console::Progress as _;
-    use crate::base::monitor::{Event, Monitor};
 
     fn running() -> ProgressLine {
         let progress = ProgressLine::new(ProgressOptions::default());

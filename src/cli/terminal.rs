@@ -2,19 +2,16 @@
 
 use std::io::Write;
 
-use serde::Serialize;
+use config::environment::Environment;
+use config::global::{ColorWhen, GlobalArgs};
+use context::console::{Console, Progress, ProgressOptions};
+use context::output::Output;
+use engine::sys::error::SysResult;
+use engine::sys::status_line::{Stdout, say};
+use engine::sys::terminal;
+use engine::text::style::Style;
 
-use crate::app::console::{Console, Progress, ProgressOptions};
-use crate::app::exit::{CommandResult, Outcome};
-use crate::app::output::Output;
 use crate::cli::progress::{ProgressLine, width};
-use crate::settings::environment::Environment;
-use crate::settings::global::{ColorWhen, GlobalArgs};
-use crate::sys::error::SysResult;
-use crate::sys::status_line::{Stdout, say};
-use crate::sys::terminal;
-use crate::text::style::Style;
-use crate::text::table::Table;
 
 #[derive(Debug)]
 struct Terminal;
@@ -60,29 +57,5 @@ pub fn output(global: &GlobalArgs, environment: &Environment) -> Output {
         style: Style::new(colors(terminal::stdout_is_terminal())),
         error_style: Style::new(colors(stderr_is_terminal)),
         draws: stderr_is_terminal && !dumb && !global.quiet && !global.no_progress,
-    }
-}
-
-/// Tables and JSON documents are results, which only a command prints.
-impl Output {
-    pub(super) fn table(&self, table: &Table) -> CommandResult {
-        self.text(&table.render(self.width, self.style))
-    }
-
-    /// Writes a document, followed by a line feed.
-    pub(super) fn document<T: Serialize>(&self, document: &T) -> CommandResult {
-        self.write(|out| {
-            serde_json::to_writer(&mut *out, document)?;
-            out.write_all(b"\n")
-        })
-    }
-
-    /// Writes the document with `--json`, otherwise the text. `--quiet` suppresses only the text.
-    pub(super) fn report<T: Serialize>(&self, document: &T, text: impl FnOnce() -> String) -> CommandResult {
-        match () {
-            () if self.json => self.document(document),
-            () if self.quiet => Ok(Outcome::Done),
-            () => self.text(&text()),
-        }
     }
 }

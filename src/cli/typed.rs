@@ -11,13 +11,13 @@ use std::path::{Path, PathBuf};
 use clap::builder::{OsStringValueParser, PathBufValueParser, StringValueParser, TypedValueParser as _};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command};
+use config::environment::Environment;
+use config::values::SnapshotPath;
+use engine::filter::at_home;
+use engine::sys::home::Home;
+use support::schema::doubts;
 
 use crate::cli::values::{DiffSide, parse_diff_side, parse_secret, parse_snapshot_path};
-use crate::filter::at_home;
-use crate::schema::doubts;
-use crate::settings::environment::Environment;
-use crate::settings::values::SnapshotPath;
-use crate::sys::home::Home;
 
 /// Makes every argument that holds a path understand `~` and `$HOME`.
 pub fn with_home(command: Command, home: &Home) -> Command {

@@ -5,9 +5,9 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::PathBuf;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-
-use crate::repo::snapshot::choose::name::SnapshotName;
-use crate::settings::values::{SnapshotPath, parse_percent};
+use config::values::SnapshotPath;
+use engine::repo::snapshot::choose::name::SnapshotName;
+use support::schema::values::parse_percent;
 
 /// The values that an option accepts, as (word, value, help text).
 pub type Words<T> = [(&'static str, T, &'static str)];

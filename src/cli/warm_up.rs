@@ -3,21 +3,22 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use crate::app::context::{Context, RepositoryChoice};
-use crate::app::exit::{Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
-use crate::base::ids::PackName;
-use crate::base::monitor::{Interrupt, Monitor};
+use config::values::parse_duration;
+use context::exit::{Failure, Outcome};
+use context::{Context, RepositoryChoice};
+use engine::base::error_kind::ErrorKind;
+use engine::base::ids::PackName;
+use engine::base::monitor::{Interrupt, Monitor};
+use engine::pack::reader::pack_key;
+use engine::restore::cold::ColdCounts;
+use engine::restore::cold::warming::{Warming, warm_up};
+use engine::restore::plan::RestorePlan;
+use engine::restore::source::{Source, SourceError};
+use engine::store::archive::{WarmUp, WarmUpSpeed};
+use engine::sys::command::{Input, Invocation};
+use engine::text::{escape, format};
+
 use crate::cli::values::{Words, one_of};
-use crate::pack::reader::pack_key;
-use crate::restore::cold::ColdCounts;
-use crate::restore::cold::warming::{Warming, warm_up};
-use crate::restore::plan::RestorePlan;
-use crate::restore::source::{Source, SourceError};
-use crate::settings::values::parse_duration;
-use crate::store::archive::{WarmUp, WarmUpSpeed};
-use crate::sys::command::{Input, Invocation};
-use crate::text::{escape, format};
 
 const SPEEDS: &Words<WarmUpSpeed> = &[
     (

@@ -3,7 +3,7 @@
 //! A backup warns about each caveat and also records it with the dump, because the person restoring the dump
 //! will not have seen the warning.
 
-use crate::repo::snapshot::attachment::{Attachment, Sink};
+use engine::repo::snapshot::attachment::{Attachment, Sink};
 
 /// The key prefix for caveats in a dump's details.
 const KEY: &str = "caveat ";

@@ -9,12 +9,13 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::base::monitor::Interrupt;
-use crate::database::spec::{DatabaseSpec, Server};
-use crate::repo::snapshot::attachment::{AttachedFile, ContributeError, Sink};
-use crate::sys::command::{Input, Invocation};
-use crate::sys::dialogue::Dialogue;
-use crate::sys::error::SysError;
+use engine::base::monitor::Interrupt;
+use engine::repo::snapshot::attachment::{AttachedFile, ContributeError, Sink};
+use engine::sys::command::{Input, Invocation};
+use engine::sys::dialogue::Dialogue;
+use engine::sys::error::SysError;
+
+use crate::spec::{DatabaseSpec, Server};
 
 /// Time limit for a program that only reports its version or similar.
 const VERSION_LIMIT: Duration = Duration::from_secs(20);

@@ -2,13 +2,14 @@
 //!
 //! The program is responsible for the dump's consistency; Lifeboat checks that the program succeeded.
 
-use crate::database::client::{Source, file};
-use crate::database::driver::{Driver, Facts};
-use crate::database::manifest::{Database, Manifest};
-use crate::database::restore::{Restore, RestoreError, wrong};
-use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use crate::system::action::Action;
-use crate::system::action::task::Task;
+use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use machine::action::Action;
+use machine::action::task::Task;
+
+use crate::client::{Source, file};
+use crate::driver::{Driver, Facts};
+use crate::manifest::{Database, Manifest};
+use crate::restore::{Restore, RestoreError, wrong};
 
 impl Source {
     pub(super) fn dump_output(

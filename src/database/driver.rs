@@ -3,11 +3,12 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::database::client::Source;
-use crate::database::restore::{Restore, RestoreError};
-use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use crate::repo::snapshot::engine::Engine;
-use crate::system::action::{Action, CommandLine};
+use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use engine::repo::snapshot::engine::Engine;
+use machine::action::{Action, CommandLine};
+
+use crate::client::Source;
+use crate::restore::{Restore, RestoreError};
 
 /// The options of a restore that only some engines have.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,13 +1,14 @@
 //! The driver of each engine.
 
-use crate::database::cluster::driver::Cluster;
-use crate::database::command::Program;
-use crate::database::driver::{Daemon, Driver, Facts};
-use crate::database::mysql::daemon::Mysql;
-use crate::database::postgres::driver::Postgres;
-use crate::database::redis::Redis;
-use crate::database::sqlite::Sqlite;
-use crate::repo::snapshot::engine::Engine;
+use engine::repo::snapshot::engine::Engine;
+
+use crate::cluster::driver::Cluster;
+use crate::command::Program;
+use crate::driver::{Daemon, Driver, Facts};
+use crate::mysql::daemon::Mysql;
+use crate::postgres::driver::Postgres;
+use crate::redis::Redis;
+use crate::sqlite::Sqlite;
 
 pub fn driver(engine: Engine) -> &'static dyn Driver {
     match engine {

@@ -3,14 +3,14 @@
 use std::io;
 use std::path::Path;
 
-use crate::base::error_kind::{ErrorKind, chain};
-use crate::browse::error::BrowseError;
-use crate::repo::wal::error::WalError;
-use crate::restore::error::RestoreError;
-use crate::restore::source::SourceError;
-use crate::sys::error::SysError;
-use crate::system::action::task::Cause;
-use crate::text::escape;
+use engine::base::error_kind::{ErrorKind, chain};
+use engine::browse::error::BrowseError;
+use engine::repo::wal::error::WalError;
+use engine::restore::error::RestoreError;
+use engine::restore::source::SourceError;
+use engine::sys::error::SysError;
+use engine::text::escape;
+use machine::action::task::Cause;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoadError {

@@ -7,17 +7,18 @@
 
 use std::path::Path;
 
-use crate::database::cluster::PLACE;
-use crate::database::driver::{Ability, Facts};
-use crate::database::engines;
-use crate::database::manifest::Manifest;
-use crate::database::restore::{ClusterRequest, Restore, RestoreError, Target, wrong};
-use crate::database::spec::is_unfinished;
-use crate::repo::snapshot::attachment::{AttachedFile, Attachment};
-use crate::repo::snapshot::engine::Engine;
-use crate::system::action::task::Task;
-use crate::system::action::{Action, Check, CommandLine, Operation, Stdin};
-use crate::system::programs::find_program;
+use engine::repo::snapshot::attachment::{AttachedFile, Attachment};
+use engine::repo::snapshot::engine::Engine;
+use machine::action::task::Task;
+use machine::action::{Action, Check, CommandLine, Operation, Stdin};
+use machine::programs::find_program;
+
+use crate::cluster::PLACE;
+use crate::driver::{Ability, Facts};
+use crate::engines;
+use crate::manifest::Manifest;
+use crate::restore::{ClusterRequest, Restore, RestoreError, Target, wrong};
+use crate::spec::is_unfinished;
 
 /// The longest name of a database that every server keeps whole.
 const NAME_MAX_BYTES: usize = 63;

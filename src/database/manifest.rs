@@ -4,12 +4,12 @@ pub mod layout;
 
 use std::collections::BTreeMap;
 
+use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use machine::action::contents::Contents;
 use serde::{Deserialize, Serialize};
 
-use crate::database::client::{fault, file};
-use crate::database::manifest::layout::Layout;
-use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use crate::system::action::contents::Contents;
+use crate::client::{fault, file};
+use crate::manifest::layout::Layout;
 
 pub const FILE: &str = "manifest.json";
 pub const SCHEMA: &str = "lifeboat.database/1";

@@ -43,19 +43,20 @@ mod within;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 
-use crate::database::caveats;
-use crate::database::client::{Source, fault, file};
-use crate::database::manifest::{Database, Manifest};
-use crate::database::mysql::exact::Moment;
-use crate::database::mysql::schema::Schema;
-use crate::database::mysql::script::unescaped;
-use crate::database::mysql::session::Session;
-use crate::database::mysql::split::{Contents, Split};
-pub use crate::database::mysql::table::quoted;
-use crate::database::spec::{Server, file_name};
-use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use crate::repo::snapshot::engine::Engine;
-use crate::sys::command::Invocation;
+use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use engine::repo::snapshot::engine::Engine;
+use engine::sys::command::Invocation;
+
+use crate::caveats;
+use crate::client::{Source, fault, file};
+use crate::manifest::{Database, Manifest};
+use crate::mysql::exact::Moment;
+use crate::mysql::schema::Schema;
+use crate::mysql::script::unescaped;
+use crate::mysql::session::Session;
+use crate::mysql::split::{Contents, Split};
+pub use crate::mysql::table::quoted;
+use crate::spec::{Server, file_name};
 
 /// Counts MySQL's tables in the current database, excluding the marker table created by a load.
 const MYSQL_TABLES: &str = "SELECT COUNT(*) FROM information_schema.tables \
@@ -447,7 +448,7 @@ mod tests {
     fn the_file_of_credentials_comes_first_and_no_password_is_an_argument() {
         let server = Server {
             credentials_file: Some("/etc/my.cnf".into()),
-            password: Some(crate::base::secret::SecretText::new("hunter2".into())),
+            password: Some(engine::base::secret::SecretText::new("hunter2".into())),
             user: Some("backup".into()),
             ..Server::default()
         };

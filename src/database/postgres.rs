@@ -28,19 +28,19 @@ pub mod sharing;
 
 use std::io::Read as _;
 
+use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use engine::repo::wal::name::Lsn;
+use engine::sys::command::Invocation;
 use serde::Deserialize;
 
-use crate::database::caveats;
-use crate::database::client::{Source, fault, file};
-use crate::database::manifest::{Database, Manifest, OUTER_DIRECTORIES};
-use crate::database::postgres::daemon::{CLUSTER_FACTS, LOAD_SETTINGS};
-use crate::database::postgres::records::Caveats;
-use crate::database::postgres::roles::Globals;
-use crate::database::postgres::session::Session;
-use crate::database::spec::{Server, file_name};
-use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use crate::repo::wal::name::Lsn;
-use crate::sys::command::Invocation;
+use crate::caveats;
+use crate::client::{Source, fault, file};
+use crate::manifest::{Database, Manifest, OUTER_DIRECTORIES};
+use crate::postgres::daemon::{CLUSTER_FACTS, LOAD_SETTINGS};
+use crate::postgres::records::Caveats;
+use crate::postgres::roles::Globals;
+use crate::postgres::session::Session;
+use crate::spec::{Server, file_name};
 
 /// Maximum number of databases with a snapshot open at once; each needs a connection.
 const DATABASES_MAX: usize = 64;
@@ -486,7 +486,7 @@ mod tests {
     #[test]
     fn a_password_is_in_no_argument() {
         let server = Server {
-            password: Some(crate::base::secret::SecretText::new("hunter2".into())),
+            password: Some(engine::base::secret::SecretText::new("hunter2".into())),
             port: Some(5433),
             user: Some("backup".into()),
             ..Server::default()

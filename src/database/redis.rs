@@ -18,16 +18,17 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::database::caveats;
-use crate::database::client::{Source, fault, file};
-use crate::database::driver::{Ability, Driver, Facts, Greeting};
-use crate::database::manifest::{Database, Manifest};
-use crate::database::redis::rdb::Rdb;
-use crate::database::restore::{Restore, RestoreError};
-use crate::database::spec::Server;
-use crate::repo::snapshot::attachment::{AttachedFile, Attachment, ContributeError, Sink};
-use crate::sys::command::Invocation;
-use crate::system::action::Action;
+use engine::repo::snapshot::attachment::{AttachedFile, Attachment, ContributeError, Sink};
+use engine::sys::command::Invocation;
+use machine::action::Action;
+
+use crate::caveats;
+use crate::client::{Source, fault, file};
+use crate::driver::{Ability, Driver, Facts, Greeting};
+use crate::manifest::{Database, Manifest};
+use crate::redis::rdb::Rdb;
+use crate::restore::{Restore, RestoreError};
+use crate::spec::Server;
 
 pub const FILE: &str = "dump.rdb";
 /// The role of the files of a cluster's other shards.
@@ -330,7 +331,7 @@ mod tests {
         assert_eq!(keys(text), 43);
         assert_eq!(info("# Server\r\nredis_version:7.0.15\r\n", "redis_version").as_deref(), Some("7.0.15"));
         let server = Server {
-            password: Some(crate::base::secret::SecretText::new("hunter2".into())),
+            password: Some(engine::base::secret::SecretText::new("hunter2".into())),
             port: Some(6380),
             ..Server::default()
         };

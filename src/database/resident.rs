@@ -4,15 +4,16 @@
 //! programs make an empty server in their place, and start it with the machine's settings. It listens only on a
 //! socket that no other machine has, and neither archives nor replicates. It is stopped when the session ends.
 
-use crate::base::hex;
-use crate::database::driver::{Daemon, Revival};
-use crate::database::engines;
-use crate::database::manifest::OUTER_DIRECTORIES;
-use crate::database::restore::Target;
-use crate::repo::snapshot::attachment::Attachment;
-use crate::system::action::task::{DumpTask, Task};
-use crate::system::action::{Action, CommandLine, Stage, Stdin};
-use crate::text::escape;
+use engine::base::hex;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::text::escape;
+use machine::action::task::{DumpTask, Task};
+use machine::action::{Action, CommandLine, Stage, Stdin};
+
+use crate::driver::{Daemon, Revival};
+use crate::engines;
+use crate::manifest::OUTER_DIRECTORIES;
+use crate::restore::Target;
 
 /// What a data directory may hold besides data.
 const SETTINGS: [&str; 5] = ["*.conf", "conf.d", "*.crt", "*.key", "*.pem"];

@@ -7,17 +7,18 @@ pub mod request;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::base::hex;
-use crate::database::manifest::{Database, Manifest};
-use crate::repo::snapshot::attachment::{AttachedFile, Attachment};
-use crate::repo::snapshot::engine::Engine;
-use crate::repo::wal::locate::Stop;
-use crate::system::action::task::{DumpTask, Task};
-use crate::system::action::through::Origin;
-use crate::system::action::{Action, CommandLine, Overwrite, Stage, Stdin};
-use crate::system::container::inside::Inside;
-use crate::system::programs::PATH;
-use crate::system::script::script;
+use engine::base::hex;
+use engine::repo::snapshot::attachment::{AttachedFile, Attachment};
+use engine::repo::snapshot::engine::Engine;
+use engine::repo::wal::locate::Stop;
+use machine::action::task::{DumpTask, Task};
+use machine::action::through::Origin;
+use machine::action::{Action, CommandLine, Overwrite, Stage, Stdin};
+use machine::container::inside::Inside;
+use machine::programs::PATH;
+use machine::script;
+
+use crate::manifest::{Database, Manifest};
 
 /// The longest name to which a temporary suffix can be added: servers allow 63 bytes.
 const STAGED_MAX_BYTES: usize = 44;

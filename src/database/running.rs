@@ -8,16 +8,17 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::database::driver::Greeting;
-use crate::database::engines;
-use crate::database::spec::Server;
-use crate::repo::snapshot::engine::Engine;
-use crate::sys::command::Input;
-use crate::sys::holders::identity;
-use crate::sys::meta::owners::{Owners, account};
-use crate::system::container::compose::SANDBOX;
-use crate::system::container::inside::{Found, Inside};
-use crate::system::container::processes::container_id;
+use engine::repo::snapshot::engine::Engine;
+use engine::sys::command::Input;
+use engine::sys::holders::identity;
+use engine::sys::meta::owners::{Owners, account};
+use machine::container::compose::SANDBOX;
+use machine::container::inside::{Found, Inside};
+use machine::container::processes::container_id;
+
+use crate::driver::Greeting;
+use crate::engines;
+use crate::spec::Server;
 
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 /// The flags of a listening socket in `/proc/net/unix`, and its state in `/proc/net/tcp`.

@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::base::hex::percent_encode_except;
-use crate::base::secret::SecretText;
-use crate::repo::snapshot::attachment::{Attachment, DIRECTORY, KIND_DATABASE, Necessity};
-use crate::repo::snapshot::engine::Engine;
-use crate::sys::meta::owners::Account;
-use crate::system::container::inside::Found;
+use engine::base::hex::percent_encode_except;
+use engine::base::secret::SecretText;
+use engine::repo::snapshot::attachment::{Attachment, DIRECTORY, KIND_DATABASE, Necessity};
+use engine::repo::snapshot::engine::Engine;
+use engine::sys::meta::owners::Account;
+use machine::container::inside::Found;
 
 /// A database or server to dump.
 #[derive(Clone, Debug)]

@@ -20,22 +20,23 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use crate::base::hex::percent_encode_except;
-use crate::database::caveats;
-use crate::database::client::{Source, fault, file};
-use crate::database::driver::{Ability, Driver, Facts, Query};
-use crate::database::manifest::{Database, Manifest};
-use crate::database::restore::{Restore, RestoreError};
-use crate::database::spec::file_name;
-use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use crate::repo::snapshot::engine::Engine;
-use crate::repo::tree::sqlite::{LOGS, torn_of};
-use crate::sys::meta::owners::Owners;
-use crate::sys::space::free;
-use crate::system::action::{Action, CommandLine};
-use crate::system::script::script;
-use crate::text::{escape, format};
+use engine::base::hex::percent_encode_except;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use engine::repo::snapshot::engine::Engine;
+use engine::repo::tree::sqlite::{LOGS, torn_of};
+use engine::sys::meta::owners::Owners;
+use engine::sys::space::free;
+use engine::text::{escape, format};
+use machine::action::{Action, CommandLine};
+use machine::script;
+
+use crate::caveats;
+use crate::client::{Source, fault, file};
+use crate::driver::{Ability, Driver, Facts, Query};
+use crate::manifest::{Database, Manifest};
+use crate::restore::{Restore, RestoreError};
+use crate::spec::file_name;
 
 /// The role of an exact copy. Older snapshots have SQL text instead, with the role `dump`.
 pub const COPY: &str = "copy";

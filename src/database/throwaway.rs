@@ -12,13 +12,14 @@
 
 pub mod image;
 
-use crate::database::driver::Daemon;
-use crate::database::restore::Target;
-use crate::database::throwaway::image::Image;
-use crate::repo::snapshot::engine::Engine;
-use crate::system::action::task::{DumpTask, Task};
-use crate::system::action::{Action, Check, CommandLine, Stage};
-use crate::system::script::script;
+use engine::repo::snapshot::engine::Engine;
+use machine::action::task::{DumpTask, Task};
+use machine::action::{Action, Check, CommandLine, Stage};
+use machine::script;
+
+use crate::driver::Daemon;
+use crate::restore::Target;
+use crate::throwaway::image::Image;
 
 /// The directory for the servers of a run, below the root.
 const DATA: &str = ".lifeboat-databases";

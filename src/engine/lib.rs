@@ -1,4 +1,5 @@
 //! Lifeboat's engine: snapshots in a repository on object storage, and everything that reads and writes them.
+//! The modules of this crate are no interface: any release may change them.
 //!
 //! The program above it adds machines, databases, plans, runbooks, messages and the command line.
 
@@ -22,13 +23,11 @@ pub mod sys;
 pub mod text;
 
 #[cfg(test)]
-#[path = "../../tests/support/campaign.rs"]
-mod campaign;
-#[cfg(test)]
-#[path = "../../tests/support/conditions.rs"]
-mod conditions;
-#[cfg(test)]
-#[path = "../../tests/support/skip.rs"]
-mod skip;
-#[cfg(test)]
 mod tests;
+
+#[cfg(test)]
+use testutils as _;
+
+// Other crates compile some of the test doubles too, so those name this crate as the others do.
+#[cfg(test)]
+extern crate self as engine;

@@ -17,6 +17,8 @@ use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use trees::{noise, tree};
+
 use crate::backup::Context;
 use crate::backup::options::{BackupOptions, Source};
 use crate::backup::prepare::prepare;
@@ -57,8 +59,6 @@ use crate::store::recording::RecordingStore;
 use crate::store::remote::wrap_with;
 use crate::store::tuning::Tuning;
 use crate::sys::clock::SystemClock;
-
-use trees::{noise, tree};
 
 #[path = "../../tests/suite/trees.rs"]
 mod trees;

@@ -8,16 +8,16 @@ use std::fs;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use lifeboat::base::secret::SecretText;
-use lifeboat::base::time::{Clock, Timestamp};
-use lifeboat::notify::channel::Secrets;
-use lifeboat::notify::channel::url::channel_type;
-use lifeboat::notify::entry::{Acknowledgement, State};
-use lifeboat::notify::event::{Action, Event, EventId, Outcome};
-use lifeboat::notify::model::{Directory, SecretSource};
-use lifeboat::notify::notifier::{Notifier, Raised};
-use lifeboat::settings::check::check;
-use lifeboat::settings::notify::directory;
+use config::check::check;
+use config::notify::directory;
+use engine::base::secret::SecretText;
+use engine::base::time::{Clock, Timestamp};
+use monitoring::notify::channel::Secrets;
+use monitoring::notify::channel::url::channel_type;
+use monitoring::notify::entry::{Acknowledgement, State};
+use monitoring::notify::event::{Action, Event, EventId, Outcome};
+use monitoring::notify::model::{Directory, SecretSource};
+use monitoring::notify::notifier::{Notifier, Raised};
 
 use self::http::{Receiver, Reply};
 use crate::notify::Hook;

@@ -4,27 +4,27 @@
 use std::fs;
 use std::io::{self, Read};
 
-use lifeboat::backup::Context;
-use lifeboat::backup::error::BackupError;
-use lifeboat::backup::options::{BackupOptions, Source};
-use lifeboat::backup::prepare::{Resolved, prepare};
-use lifeboat::backup::report::BackupReport;
-use lifeboat::backup::run::backup;
-use lifeboat::base::monitor::{Interrupt, Silent};
-use lifeboat::base::role::Role;
-use lifeboat::crypto::identities::IdentitySet;
-use lifeboat::crypto::prompts::{NoPrompts, Prompts};
-use lifeboat::filter::FilterOptions;
-use lifeboat::repo::config::Config;
-use lifeboat::repo::open::{LocalPaths, Repository};
-use lifeboat::repo::snapshot::attachment::{
+use engine::backup::Context;
+use engine::backup::error::BackupError;
+use engine::backup::options::{BackupOptions, Source};
+use engine::backup::prepare::{Resolved, prepare};
+use engine::backup::report::BackupReport;
+use engine::backup::run::backup;
+use engine::base::monitor::{Interrupt, Silent};
+use engine::base::role::Role;
+use engine::crypto::identities::IdentitySet;
+use engine::crypto::prompts::{NoPrompts, Prompts};
+use engine::filter::FilterOptions;
+use engine::repo::config::Config;
+use engine::repo::open::{LocalPaths, Repository};
+use engine::repo::snapshot::attachment::{
     AttachedFile, Attachment, ContributeError, Contributor, Necessity, Sink,
 };
-use lifeboat::sources::catalogue::Leniency;
-use lifeboat::store;
-use lifeboat::store::client::Client;
-use lifeboat::store::tuning::Tuning;
-use lifeboat::sys::clock::SystemClock;
+use engine::sources::catalogue::Leniency;
+use engine::store;
+use engine::store::client::Client;
+use engine::store::tuning::Tuning;
+use engine::sys::clock::SystemClock;
 
 use crate::world::{World, make_sample, noise};
 

@@ -11,9 +11,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
 use bytes::Bytes;
-use lifeboat::crypto::x25519::Identity;
-use lifeboat::store::client::Client;
-use lifeboat::store::key::Key;
+use engine::crypto::x25519::Identity;
+use engine::store::client::Client;
+use engine::store::key::Key;
 use serde_json::Value;
 
 use crate::dice::Dice;

@@ -5,8 +5,8 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use lifeboat::base::ids::SegmentName;
-use lifeboat::index::run::Run as LocalRun;
+use engine::base::ids::SegmentName;
+use engine::index::run::Run as LocalRun;
 
 use crate::program::{NoSideFiles, Run, finish};
 use crate::world::{World, assert_same, files_below, make_sample, noise};

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use lifeboat::crypto::x25519::Identity;
+use engine::crypto::x25519::Identity;
 
 use self::fake::Fake;
 use crate::program::{Run, Sandbox, finish};
@@ -264,9 +264,9 @@ fn lifecycle_rules_select_the_packs_of_contents_and_nothing_else() {
     let archived = cold.fake.classes();
     assert!(!archived.is_empty() && archived.iter().all(|(key, _)| selecting(key) == 1), "{archived:?}");
     for byte in 0..=u8::MAX {
-        let name = lifeboat::base::ids::PackName([byte; 16]);
-        let key = format!("pre/fix/{}", lifeboat::pack::reader::pack_key(&name));
-        assert_eq!(selecting(&key), usize::from(!lifeboat::pack::reader::is_meta_name(&name)), "{key}");
+        let name = engine::base::ids::PackName([byte; 16]);
+        let key = format!("pre/fix/{}", engine::pack::reader::pack_key(&name));
+        assert_eq!(selecting(&key), usize::from(!engine::pack::reader::is_meta_name(&name)), "{key}");
     }
     for key in ["config", "index/1f", "keys/a.age", "snapshots/web1/1f", "epochs/00000001"] {
         assert_eq!(selecting(&format!("pre/fix/{key}")), 0, "{key}");

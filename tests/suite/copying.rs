@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use lifeboat::crypto::x25519::Identity;
+use engine::crypto::x25519::Identity;
 use serde_json::Value;
 
 use crate::cache::with_mount;

@@ -450,7 +450,7 @@ fn a_full_disk_is_told_and_loses_nothing() {
     }
     let repo = disk.join("repo").to_str().unwrap().to_owned();
     let identity = fs::read_to_string(world.path("identity")).unwrap();
-    let identity = lifeboat::crypto::x25519::Identity::parse(&lifeboat::base::secret::SecretText::new(
+    let identity = engine::crypto::x25519::Identity::parse(&engine::base::secret::SecretText::new(
         identity.trim().to_owned(),
     ))
     .unwrap();
@@ -541,8 +541,8 @@ fn stores_that_are_away_are_not_taken_for_damage_or_for_no_repository() {
         crate::program::finish(command)
     };
     let identity = fs::read_to_string(world.path("identity")).unwrap();
-    let identity = lifeboat::base::secret::SecretText::new(identity.trim().to_owned());
-    let recipient = lifeboat::crypto::x25519::Identity::parse(&identity).unwrap().to_recipient().to_string();
+    let identity = engine::base::secret::SecretText::new(identity.trim().to_owned());
+    let recipient = engine::crypto::x25519::Identity::parse(&identity).unwrap().to_recipient().to_string();
     let made = run(&["init", "--recipient", &recipient]);
     assert!(made.status == Some(0) && made.stdout.contains("backup PATH --repo main\n"), "{made:?}");
     assert_eq!(run(&["backup", "source", "--repo", "main"]).status, Some(0));

@@ -1,10 +1,10 @@
 //! Nothing of a database server is left out of its dump or of a restore without a word.
 
-use lifeboat::database::load::actions;
-use lifeboat::database::manifest::Manifest;
-use lifeboat::database::restore::Target;
-use lifeboat::repo::snapshot::attachment::{AttachedFile, Attachment};
-use lifeboat::system::action::{Operation, Stdin};
+use database::load::actions;
+use database::manifest::Manifest;
+use database::restore::Target;
+use engine::repo::snapshot::attachment::{AttachedFile, Attachment};
+use machine::action::{Operation, Stdin};
 
 use crate::databases::{
     MARIADB_PROGRAMS, PG_PROGRAMS, configure, mariadb_ask, mariadb_new, pg_ask, pg_new, run, text,

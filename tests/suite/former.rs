@@ -118,7 +118,7 @@ fn a_restore_takes_both_of_its_former_permissions_at_once() {
 #[test]
 fn init_and_probe_have_their_former_options_and_fields() {
     let world = World::new();
-    let recipient = lifeboat::crypto::x25519::Identity::generate().to_recipient().to_string();
+    let recipient = engine::crypto::x25519::Identity::generate().to_recipient().to_string();
     let made =
         world.json(&["init", "-r", "./new", "--allow-unsafe-store", "--recipient", &recipient, "--json"]);
     assert_eq!(made.get("settle_seconds"), Some(&Value::Null));

@@ -10,7 +10,7 @@ mod mounts;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use lifeboat::crypto::x25519::Identity;
+use engine::crypto::x25519::Identity;
 
 use crate::program::{Run, Sandbox, finish};
 use crate::world::this_machine;

@@ -5,10 +5,10 @@ use std::fs;
 use std::path::Path;
 
 use clap::CommandFactory as _;
+use engine::store::s3::options::S3Options;
 use lifeboat::cli::args::Cli;
 use lifeboat::cli::guides::GUIDES;
 use lifeboat::cli::manual;
-use lifeboat::store::s3::options::S3Options;
 
 /// Each page's name and text. The description of JSON names fields, which `generated` compares.
 fn pages() -> Vec<(&'static str, String)> {

@@ -4,7 +4,7 @@
 use std::fs;
 use std::process::Stdio;
 
-use lifeboat::crypto::x25519::Identity;
+use engine::crypto::x25519::Identity;
 
 use crate::cold::fake::{Conditions, Fake};
 use crate::program::{Run, Sandbox, finish};

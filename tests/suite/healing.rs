@@ -12,8 +12,8 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::LazyLock;
 
-use lifeboat::crypto::digest::sha256;
-use lifeboat::store::kind::ObjectKind;
+use engine::crypto::digest::sha256;
+use engine::store::kind::ObjectKind;
 use serde_json::Value;
 
 use crate::dice::Dice;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use lifeboat::crypto::x25519::Identity;
+use engine::crypto::x25519::Identity;
 use serde_json::Value;
 
 use crate::program::{Run, finish};

@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use lifeboat::remake::import::restic::address::{in_home, translate};
+use engine::remake::import::restic::address::{in_home, translate};
 use serde_json::Value;
 
 use crate::every_kind::{self, assert_identical};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use lifeboat::crypto::x25519::Identity;
+use engine::crypto::x25519::Identity;
 
 use crate::program::{Run, Sandbox, finish};
 use crate::skip::are_there;

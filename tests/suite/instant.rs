@@ -7,9 +7,9 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use lifeboat::backup::guard::FilesGuard;
-use lifeboat::backup::options::Source;
-use lifeboat::backup::report::BackupReport;
+use engine::backup::guard::FilesGuard;
+use engine::backup::options::Source;
+use engine::backup::report::BackupReport;
 
 use crate::attachments::back_up_with;
 use crate::trees::tree;

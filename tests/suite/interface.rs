@@ -8,14 +8,14 @@ use std::fs;
 use std::io::Write as _;
 
 use clap::CommandFactory as _;
-use lifeboat::base::error_kind::ErrorKind;
+use config::environment::VARIABLES;
+use config::former::{FORMER, Place};
+use config::model::Settings;
+use engine::base::error_kind::ErrorKind;
+use engine::store::s3::options::{OPTIONS, S3Options};
 use lifeboat::cli::args::Cli;
 use lifeboat::cli::manual;
-use lifeboat::schema::{Field, Kind};
-use lifeboat::settings::environment::VARIABLES;
-use lifeboat::settings::former::{FORMER, Place};
-use lifeboat::settings::model::Settings;
-use lifeboat::store::s3::options::{OPTIONS, S3Options};
+use support::schema::{Field, Kind};
 
 use crate::generated::documents;
 use crate::releases::releases;
@@ -73,7 +73,8 @@ fn keys(fields: &[Field], path: &str, list: &mut List) {
 
 /// The names in the tables of metrics, which are the only strings of that shape before a sentence.
 fn metrics() -> impl Iterator<Item = String> {
-    let parts: Vec<&str> = include_str!("../../src/health/monitor/prometheus.rs").split('"').collect();
+    let parts: Vec<&str> =
+        include_str!("../../src/monitoring/health/monitor/prometheus.rs").split('"').collect();
     let is_name = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_lowercase() || b == b'_');
     let named = parts
         .windows(3)
@@ -87,8 +88,8 @@ fn interface() -> List {
     command.build();
     commands(&command, "lifeboat", &mut list);
     keys(Settings::KEYS, "configuration ", &mut list);
-    keys(lifeboat::plan::file::schema::FILE, "plan ", &mut list);
-    keys(lifeboat::runbook::schema::FILE, "runbook ", &mut list);
+    keys(recovery::plan::file::schema::FILE, "plan ", &mut list);
+    keys(recovery::runbook::schema::FILE, "runbook ", &mut list);
     list.extend(
         VARIABLES.iter().flat_map(|(names, _)| names.split(", ")).map(|name| format!("variable {name}")),
     );

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use lifeboat::crypto::x25519::Identity;
+use engine::crypto::x25519::Identity;
 
 use crate::plan_runs::{has_script, on_a_terminal};
 use crate::program::{Run, finish};

@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::LazyLock;
 use std::time::{Duration, SystemTime};
 
-use lifeboat::store::kind::{Locking, ObjectKind};
+use engine::store::kind::{Locking, ObjectKind};
 use serde_json::Value;
 
 use crate::cold::fake::Fake;

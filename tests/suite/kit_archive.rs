@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use lifeboat::base::secret::SecretText;
-use lifeboat::crypto::x25519::Identity;
+use engine::base::secret::SecretText;
+use engine::crypto::x25519::Identity;
 
 use crate::kit::{Site, document};
 use crate::plan_runs::{has_script, on_a_terminal};

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use lifeboat::base::secret::SecretText;
-use lifeboat::crypto::x25519::Identity;
+use engine::base::secret::SecretText;
+use engine::crypto::x25519::Identity;
 
 use crate::kit::{Site, document};
 use crate::program::{Run, Sandbox, finish};

@@ -7,15 +7,16 @@ use std::fs;
 use std::process::Command;
 use std::sync::LazyLock;
 
-use lifeboat::base::ids::ChunkKind;
-use lifeboat::base::time::Clock as _;
-use lifeboat::index::segment::decode_segment;
-use lifeboat::pack::reader::pack_key;
-use lifeboat::repo::open::Repository;
-use lifeboat::repo::snapshot::choose::name::{Filter, SnapshotName};
-use lifeboat::repo::snapshot::choose::{self, SnapshotList};
-use lifeboat::repo::snapshot::session::Session;
-use lifeboat::sys::clock::SystemClock;
+use engine::base::ids::ChunkKind;
+use engine::base::time::Clock as _;
+use engine::index::segment::decode_segment;
+use engine::pack::reader::pack_key;
+use engine::repo::open::Repository;
+use engine::repo::snapshot::choose::name::{Filter, SnapshotName};
+use engine::repo::snapshot::choose::{self, SnapshotList};
+use engine::repo::snapshot::session::Session;
+use engine::sys::clock::SystemClock;
+use generate::{Shape, fill};
 
 use crate::campaign;
 use crate::cold::fake::Fake;
@@ -24,7 +25,6 @@ use crate::fleet::scale::open;
 use crate::kinds::objects_below;
 use crate::program::{Run, Sandbox, finish};
 use crate::world::{World, noise};
-use generate::{Shape, fill};
 
 /// Enough for a lookup table, for a note of the newest snapshots, and for segments that are not worth fetching.
 const SHAPE: Shape = Shape { hosts: 3, nights: 70, chunks: 700 };

@@ -11,8 +11,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use lifeboat::base::secret::SecretText;
-use lifeboat::crypto::x25519::Identity;
+use engine::base::secret::SecretText;
+use engine::crypto::x25519::Identity;
 
 use crate::cold::fake::{Conditions, Fake};
 use crate::program::NoSideFiles;
@@ -413,7 +413,7 @@ fn a_snapshot_that_was_away_while_its_key_was_removed_waits_for_a_decision() {
     let _bare = NoSideFiles::begin();
     let world = World::new();
     back_up(&world, 1);
-    let identity = lifeboat::crypto::x25519::Identity::generate();
+    let identity = engine::crypto::x25519::Identity::generate();
     fs::write(world.path("web"), identity.to_secret_text().expose()).unwrap();
     let recipient = identity.to_recipient().to_string();
     world.json(&["key", "add", "--role", "writer", "--host", "web", "--recipient", &recipient, "--json"]);

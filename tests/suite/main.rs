@@ -96,14 +96,10 @@ mod attacks;
 mod backup;
 mod buckets;
 mod cache;
-#[path = "../support/campaign.rs"]
-mod campaign;
 mod choosing;
 mod cold;
 mod command_line;
 mod compose;
-#[path = "../support/conditions.rs"]
-mod conditions;
 mod consistency;
 mod containers;
 mod converge;
@@ -207,8 +203,6 @@ mod setup;
 mod sftp;
 mod sftp_servers;
 mod signals;
-#[path = "../support/skip.rs"]
-mod skip;
 mod small_machine;
 mod sources;
 mod sshd;
@@ -229,3 +223,5 @@ mod year;
 mod zoo_mysql;
 mod zoo_redis;
 mod zoo_sqlite;
+
+use testutils::{campaign, skip};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use lifeboat::pack::padding::padded_len;
+use engine::pack::padding::padded_len;
 
 use crate::format::{has_tools, recover};
 use crate::restoring::in_namespace;

@@ -5,17 +5,17 @@ use std::fs;
 use std::process::Command;
 use std::time::Duration;
 
-use lifeboat::base::time::{Clock as _, Timestamp};
-use lifeboat::health::kind::Kind;
-use lifeboat::health::monitor::nagios::{Limits, State, check};
-use lifeboat::health::monitor::prometheus::metrics;
-use lifeboat::health::monitor::rules::rules;
-use lifeboat::health::overview;
-use lifeboat::health::picture::{Health, Problem};
-use lifeboat::health::record::{Attempt, Figures, Records, Replica};
-use lifeboat::health::seen::{Seen, Series};
-use lifeboat::notify::event::Outcome;
-use lifeboat::sys::clock::SystemClock;
+use engine::base::time::{Clock as _, Timestamp};
+use engine::sys::clock::SystemClock;
+use monitoring::health::kind::Kind;
+use monitoring::health::monitor::nagios::{Limits, State, check};
+use monitoring::health::monitor::prometheus::metrics;
+use monitoring::health::monitor::rules::rules;
+use monitoring::health::overview;
+use monitoring::health::picture::{Health, Problem};
+use monitoring::health::record::{Attempt, Figures, Records, Replica};
+use monitoring::health::seen::{Seen, Series};
+use monitoring::notify::event::Outcome;
 use serde_json::Value;
 
 use crate::kit::document;

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use lifeboat::crypto::x25519::Identity;
+use engine::crypto::x25519::Identity;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process};
 

@@ -1,9 +1,9 @@
 //! Pages open with their verdict, and claim only what is so.
 
-use lifeboat::base::time::Timestamp;
-use lifeboat::drill::record::Drill;
-use lifeboat::drill::report::report;
-use lifeboat::rescue::record::{Counts, Rehearsal, Verdict};
+use engine::base::time::Timestamp;
+use recovery::drill::record::Drill;
+use recovery::drill::report::report;
+use recovery::rescue::record::{Counts, Rehearsal, Verdict};
 
 use crate::kit::Site;
 

@@ -3,18 +3,18 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lifeboat::filter::Patterns;
-use lifeboat::plan::file::model::{
-    Component, DiskFile, DiskName, InterfaceFile, OnFailure, PlanFile, TargetKind, VerifyFile, Words,
-};
-use lifeboat::plan::file::render::{Layout, Table, render};
-use lifeboat::restore::options::literal_pattern;
-use lifeboat::sys::error::show_path;
-use lifeboat::sys::exact_path::{ExactPath, bytes_of, from_shown, path_of};
+use engine::filter::Patterns;
+use engine::restore::options::literal_pattern;
+use engine::sys::error::show_path;
+use engine::sys::exact_path::{ExactPath, bytes_of, from_shown, path_of};
 use proptest::collection::{btree_map, vec};
 use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
+use recovery::plan::file::model::{
+    Component, DiskFile, DiskName, InterfaceFile, OnFailure, PlanFile, TargetKind, VerifyFile, Words,
+};
+use recovery::plan::file::render::{Layout, Table, render};
 
 use crate::properties::seeded;
 

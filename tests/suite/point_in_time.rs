@@ -175,8 +175,8 @@ fn retention_rotation_and_copies_keep_the_window() {
     assert_eq!(pg.recover(&["--at", &all[1].1]).0, ids(&all[..2]), "the window outranks the policy");
 
     let identity = pg.world.path("identity");
-    let identity = lifeboat::base::secret::SecretText::new(fs::read_to_string(identity).unwrap());
-    let recipient = lifeboat::crypto::x25519::Identity::parse(&identity).unwrap().to_recipient().to_string();
+    let identity = engine::base::secret::SecretText::new(fs::read_to_string(identity).unwrap());
+    let recipient = engine::crypto::x25519::Identity::parse(&identity).unwrap().to_recipient().to_string();
     pg.ends(0, &["init", "--repo", "./offsite", "--recipient", &recipient]);
     assert_ne!(pg.json(&["copy", "--to", "./offsite"])["log_files"], 0);
     assert_eq!(pg.json(&["copy", "--to", "./offsite"])["log_files"], 0);

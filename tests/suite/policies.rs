@@ -5,12 +5,12 @@ use std::fs;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use lifeboat::crypto::x25519::Identity;
-use lifeboat::runbook::runs::Runs;
-use lifeboat::store::client::Client;
-use lifeboat::store::error::StoreError;
-use lifeboat::store::key::Key;
-use lifeboat::store::s3::{S3Store, options::S3Options};
+use engine::crypto::x25519::Identity;
+use engine::store::client::Client;
+use engine::store::error::StoreError;
+use engine::store::key::Key;
+use engine::store::s3::{S3Store, options::S3Options};
+use recovery::runbook::runs::Runs;
 
 use crate::cold::fake::Fake;
 use crate::program::{Run, Sandbox, finish};

@@ -6,15 +6,15 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
-use lifeboat::schedule::calendar::Calendar;
-use lifeboat::schedule::files::{Installation, Rights, Scheduler, Task, configuration_of, program_of};
-use lifeboat::schedule::quote::cron_word;
-use lifeboat::sys::quote;
-use lifeboat::text::escape;
+use engine::sys::quote;
+use engine::text::escape;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 use pulldown_cmark::{Event, Options, Parser};
+use support::schedule::calendar::Calendar;
+use support::schedule::files::{Installation, Rights, Scheduler, Task, configuration_of, program_of};
+use support::schedule::quote::cron_word;
 
 use crate::skip::are_there;
 use crate::world::World;

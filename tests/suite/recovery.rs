@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use lifeboat::crypto::x25519::Identity;
+use engine::crypto::x25519::Identity;
 use serde_json::Value;
 
 use crate::cold::fake::Fake;

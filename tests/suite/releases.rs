@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, SystemTime};
 
-use lifeboat::crypto::digest::sha256;
-use lifeboat::crypto::x25519::Identity;
-use lifeboat::repo::config::FORMAT_VERSION;
+use engine::crypto::digest::sha256;
+use engine::crypto::x25519::Identity;
+use engine::repo::config::FORMAT_VERSION;
 use serde_json::{Value, json};
 
 use crate::format::{fixtures, has_tools, recover};

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use lifeboat::crypto::x25519::Identity;
+use engine::crypto::x25519::Identity;
 use serde_json::Value;
 
 use crate::program::{NoSideFiles, Run, finish};

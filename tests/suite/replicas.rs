@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use lifeboat::crypto::x25519::Identity;
+use engine::crypto::x25519::Identity;
 
 use crate::program::{NoSideFiles, Run, Sandbox, finish};
 use crate::world::{assert_same, files_below, make_sample, noise};
@@ -1212,7 +1212,7 @@ fn a_backup_does_not_link_to_a_damaged_copy_of_the_snapshot_before() {
     damage(&world.path("a").join(record));
     let other = Identity::generate();
     fs::write(world.path("writer"), other.to_secret_text().expose()).unwrap();
-    let (host, recipient) = (lifeboat::sys::process::host_name(), other.to_recipient().to_string());
+    let (host, recipient) = (engine::sys::process::host_name(), other.to_recipient().to_string());
     world.expect(0, &["key", "add", "--role", "writer", "--host", &host, "--recipient", &recipient]);
     fs::remove_dir_all(world.path("state")).unwrap();
     world.run(&["backup", "sample", "--identity", "writer"]);

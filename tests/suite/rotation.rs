@@ -147,7 +147,7 @@ fn the_check_of_one_disk_does_not_hide_the_damage_on_another() {
 fn copies_from_several_disks_keep_their_order() {
     let office = Office::with_two_disks();
     let key = office.0.path(".config/lifeboat/lifeboat.key");
-    let identity = lifeboat::setup::key::recipient(&key).unwrap();
+    let identity = operations::setup::key::recipient(&key).unwrap();
     office.ends(&format!("init --repo ./vault --recipient {identity}"), 0);
     let copy = format!("copy --to ./vault --other-identity {}", key.display());
     for line in ["backup files", "backup files", &copy] {

@@ -8,9 +8,9 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use lifeboat::runbook::record::{Answer, AskKind, OperatorAction, Record};
-use lifeboat::runbook::runs::Runs;
-use lifeboat::runbook::state::{Progress, RunState};
+use recovery::runbook::record::{Answer, AskKind, OperatorAction, Record};
+use recovery::runbook::runs::Runs;
+use recovery::runbook::state::{Progress, RunState};
 use serde_json::Value;
 
 use crate::program::{Run, finish};
@@ -130,7 +130,7 @@ impl Site {
                 answer.value = asked.ask.options.first().map(|(value, _)| value.clone());
                 answer.note = Some("seen".into());
                 let inbox = self.runs().inbox(&state.header.run);
-                lifeboat::runbook::answer::leave(&inbox, &answer).unwrap();
+                recovery::runbook::answer::leave(&inbox, &answer).unwrap();
             }
         }
     }
@@ -540,7 +540,7 @@ fn serving_beyond_this_machine_takes_a_proxy_and_says_so() {
 fn a_maintainers_run_is_taken_over_only_where_its_runbook_is_known() {
     let site = Site::new();
     site.write("two", TWO_STEPS);
-    let maintainer = lifeboat::crypto::x25519::Identity::generate();
+    let maintainer = engine::crypto::x25519::Identity::generate();
     fs::write(site.path("maintainer"), maintainer.to_secret_text().expose()).unwrap();
     let recipient = maintainer.to_recipient().to_string();
     site.ok(&["key", "add", "--role", "maintainer", "--recipient", &recipient]);

@@ -12,7 +12,7 @@ use std::process::Child;
 use std::thread;
 use std::time::Duration;
 
-use lifeboat::runbook::state::Progress;
+use recovery::runbook::state::Progress;
 
 use crate::campaign;
 use crate::killing::Killer;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use lifeboat::runbook::state::Progress;
+use recovery::runbook::state::Progress;
 use serde_json::Value;
 
 use crate::plan::can_confine;

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use lifeboat::crypto::x25519::Identity;
-use lifeboat::store::Store;
-use lifeboat::store::contract::check_contract;
-use lifeboat::store::s3::{S3Store, options::S3Options};
+use engine::crypto::x25519::Identity;
+use engine::store::Store;
+use engine::store::contract::check_contract;
+use engine::store::s3::{S3Store, options::S3Options};
 
 use crate::program::{Run, Sandbox, finish};
 use crate::seaweed::{OWNER, READER, weed};

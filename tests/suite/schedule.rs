@@ -6,9 +6,9 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use lifeboat::base::time::Clock as _;
-use lifeboat::health::record::Records;
-use lifeboat::sys::clock::SystemClock;
+use engine::base::time::Clock as _;
+use engine::sys::clock::SystemClock;
+use monitoring::health::record::Records;
 
 use crate::notify::{Hook, tool};
 use crate::plan_runs::can_confine;
@@ -690,7 +690,7 @@ fn a_drill_says_how_to_leave_out_a_replaced_machine() {
     let world = scheduled();
     fs::create_dir_all(world.path("state")).unwrap();
     fs::write(world.path("state/machine"), "the old machine").unwrap();
-    let earlier = lifeboat::text::format::rfc3339(SystemClock.now().minus(Duration::from_secs(3 * 86_400)));
+    let earlier = engine::text::format::rfc3339(SystemClock.now().minus(Duration::from_secs(3 * 86_400)));
     said(&world, &format!("backup home --time {earlier}"), 0);
     fs::write(world.path("state/machine"), "the new machine").unwrap();
     said(&world, "backup home", 0);

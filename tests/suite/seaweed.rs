@@ -124,12 +124,12 @@ fn make_certificate(dir: &Path) -> Option<PathBuf> {
 
 /// Whether it keeps an object: the door opens before the house is built.
 fn is_ready(weed: &Weed) -> bool {
-    use lifeboat::store::Store as _;
-    use lifeboat::store::s3::{S3Store, options::S3Options};
+    use engine::store::Store as _;
+    use engine::store::s3::{S3Store, options::S3Options};
     let url = format!("tests?endpoint={}&timeout=5s", weed.endpoint());
     let store = S3Store::new(S3Options::parse(&url).unwrap(), true).with_access_key(OWNER.0, OWNER.1);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let key = lifeboat::store::key::Key::new("ready").unwrap();
+    let key = engine::store::key::Key::new("ready").unwrap();
     let body = bytes::Bytes::from_static(b"ready");
     runtime.block_on(store.create(&key, body)).is_ok()
         || runtime.block_on(store.get_bounded(&key, u64::MAX)).is_ok()

@@ -9,11 +9,11 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use lifeboat::store::Store;
-use lifeboat::store::contract::check_contract;
-use lifeboat::store::serve::ServedStore;
-use lifeboat::store::ssh::SshTuning;
-use lifeboat::store::ssh::address::SshAddress;
+use engine::store::Store;
+use engine::store::contract::check_contract;
+use engine::store::serve::ServedStore;
+use engine::store::ssh::SshTuning;
+use engine::store::ssh::address::SshAddress;
 use serde_json::{Value, json};
 
 use crate::program::Sandbox;

@@ -8,14 +8,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
-use lifeboat::store::client::Client;
-use lifeboat::store::contract::check_contract;
-use lifeboat::store::key::Key;
-use lifeboat::store::remote::wrap;
-use lifeboat::store::sftp::SftpStore;
-use lifeboat::store::ssh::address::SshAddress;
-use lifeboat::store::tuning::Tuning;
-use lifeboat::store::{self, Store};
+use engine::store::client::Client;
+use engine::store::contract::check_contract;
+use engine::store::key::Key;
+use engine::store::remote::wrap;
+use engine::store::sftp::SftpStore;
+use engine::store::ssh::address::SshAddress;
+use engine::store::tuning::Tuning;
+use engine::store::{self, Store};
 
 use crate::program::{Sandbox, finish};
 use crate::servers::succeed;

@@ -54,7 +54,7 @@ fn a_silent_program_pipe_or_hook_keeps_no_command_from_ending() {
             let pid: u32 = pid().unwrap();
             let run = end(child, signal, words[1]);
             assert_eq!(run.status, Some(130), "{words:?} {run:?}");
-            assert!(!lifeboat::sys::process::is_alive(pid), "{words:?}: the program lives on");
+            assert!(!engine::sys::process::is_alive(pid), "{words:?}: the program lives on");
             fs::remove_file(world.path("pid")).unwrap();
         }
         assert_eq!(fs::read_to_string(world.path("log")).unwrap(), "after\nfailed\n");

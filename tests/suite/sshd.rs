@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use lifeboat::crypto::x25519::Identity;
+use engine::crypto::x25519::Identity;
 
 use crate::program::{Run, Sandbox, finish};
 use crate::servers::succeed;

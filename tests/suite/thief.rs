@@ -5,25 +5,25 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use bytes::Bytes;
-use lifeboat::base::ids::{ChunkId, ChunkKind, SnapshotId};
-use lifeboat::base::monitor::Listener;
-use lifeboat::base::role::Role;
-use lifeboat::base::time::Timestamp;
-use lifeboat::compress::Compressor;
-use lifeboat::crypto::identities::IdentitySet;
-use lifeboat::crypto::prompts::{NoPrompts, Prompts};
-use lifeboat::crypto::sealed;
-use lifeboat::index::rows::{BlockRow, ChunkRow, Location, PackRow};
-use lifeboat::index::segment::SegmentRows;
-use lifeboat::pack::reader::{chunk_id, pack_key};
-use lifeboat::pack::writer::PackWriter;
-use lifeboat::repo::config::Config;
-use lifeboat::repo::open::{LocalPaths, Repository};
-use lifeboat::repo::snapshot::session::SessionError;
-use lifeboat::repo::snapshot::{self, Snapshot};
-use lifeboat::store::client::Client;
-use lifeboat::store::key::Key;
-use lifeboat::store::tuning::Tuning;
+use engine::base::ids::{ChunkId, ChunkKind, SnapshotId};
+use engine::base::monitor::Listener;
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::compress::Compressor;
+use engine::crypto::identities::IdentitySet;
+use engine::crypto::prompts::{NoPrompts, Prompts};
+use engine::crypto::sealed;
+use engine::index::rows::{BlockRow, ChunkRow, Location, PackRow};
+use engine::index::segment::SegmentRows;
+use engine::pack::reader::{chunk_id, pack_key};
+use engine::pack::writer::PackWriter;
+use engine::repo::config::Config;
+use engine::repo::open::{LocalPaths, Repository};
+use engine::repo::snapshot::session::SessionError;
+use engine::repo::snapshot::{self, Snapshot};
+use engine::store::client::Client;
+use engine::store::key::Key;
+use engine::store::tuning::Tuning;
 
 use crate::keys::{add, as_holder, identity};
 use crate::world::{World, assert_same, noise};
@@ -38,7 +38,7 @@ struct Thief {
 impl Thief {
     /// Opens the repository with the stolen key, by the library's own functions.
     fn new(world: &World) -> Self {
-        let store = lifeboat::store::open(world.path("repo").to_str().unwrap(), false, &Tuning::default());
+        let store = engine::store::open(world.path("repo").to_str().unwrap(), false, &Tuning::default());
         let client = Client::new(store.unwrap()).unwrap();
         let config = Config::load(&client).unwrap();
         let prompts: std::sync::Arc<dyn Prompts> = std::sync::Arc::new(NoPrompts);

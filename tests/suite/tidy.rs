@@ -1,4 +1,4 @@
-//! The house rules, enforced: floors, circles, and what the library never does.
+//! The house rules, enforced: layers, import cycles, and what the library never does.
 //!
 //! Source is looked at with strings and comments blanked out, by a small scanner that knows just
 //! enough of Rust's lexis (strings, raw strings, characters, nested comments) to do that.
@@ -9,31 +9,38 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use clap::CommandFactory as _;
-use lifeboat::store::kind::ObjectKind;
+use engine::store::kind::ObjectKind;
 
-/// The floors, from the lowest; modules of one line are floor-mates and do not import each other.
-const FLOORS: &[&[&str]] = &[
-    // For tests alone.
-    &["campaign", "skip"],
-    &["base"],
-    &["sys"],
-    &["chunker", "compress", "crypto", "filter", "store", "text"],
-    &["notify", "pack", "schedule", "schema", "web"],
-    &["index"],
-    &["repo"],
-    &["sources"],
-    &["backup", "browse", "restore", "system", "maintain", "mount"],
-    &["database"],
-    &["inventory", "runbook", "plan", "remake"],
-    &["health", "medium", "rescue"],
-    &["drill", "portal", "settings"],
-    &["app"],
-    &["bootstrap", "notifying"],
-    &["kit"],
-    &["oversight"],
-    &["job", "recovery", "retention", "timers"],
-    &["setup"],
-    &["cli"],
+/// The layers inside the crates that have several subjects, from the lowest. Modules of one layer do not import
+/// each other. Between the crates, Cargo keeps the order.
+const LAYERS: &[(&str, &[&[&str]])] = &[
+    (
+        "engine",
+        &[
+            &["base"],
+            &["sys"],
+            &["chunker", "compress", "crypto", "filter", "store", "text"],
+            &["pack"],
+            &["index"],
+            &["repo"],
+            &["sources"],
+            &["backup", "browse", "restore", "maintain", "mount"],
+            &["remake"],
+        ],
+    ),
+    ("support", &[&["schedule", "schema", "web"]]),
+    ("monitoring", &[&["notify"], &["health"]]),
+    ("recovery", &[&["plan", "runbook"], &["boot_image", "rescue"], &["drill"]]),
+    (
+        "operations",
+        &[
+            &["bootstrap", "database_server", "inventory", "notify"],
+            &["finish", "kit", "runbook"],
+            &["status"],
+            &["backup", "drill", "forget", "rescue", "schedule"],
+            &["setup"],
+        ],
+    ),
 ];
 
 /// Every backend and wrapper of `store` that is shipped, and the file in which the contract is run on it.
@@ -76,11 +83,10 @@ impl Source {
         Self { name, text, code, tests_from }
     }
 
-    fn floor_module(&self) -> Option<&str> {
-        let below = self.name.strip_prefix("src/")?;
-        let below = below.strip_prefix("engine/").unwrap_or(below);
-        let module = below.split('/').next()?;
-        Some(module.strip_suffix(".rs").unwrap_or(module))
+    /// Its folder in `src`, and the module in that folder to which it belongs.
+    fn folder_and_module(&self) -> (&str, &str) {
+        let mut names = self.name.trim_end_matches(".rs").split('/').skip(1);
+        (names.next().unwrap_or_default(), names.next().unwrap_or_default())
     }
 
     /// Lines of code outside tests, with their numbers counted from 1.
@@ -135,34 +141,36 @@ fn imports_go_strictly_downward() {
 }
 
 fn upward_imports(source: &Source) -> Vec<String> {
-    let floor_of = |module: &str| FLOORS.iter().position(|floor| floor.contains(&module));
-    let Some(own) = source.floor_module().filter(|module| !matches!(*module, "lib" | "main" | "tests"))
-    else {
-        return Vec::new();
-    };
+    let (folder, own) = source.folder_and_module();
+    let layers = LAYERS.iter().find(|(name, _)| *name == folder && !matches!(own, "lib" | "tests"));
+    let layer_of = |module: &str| layers?.1.iter().position(|layer| layer.contains(&module));
+    if layers.is_some() && layer_of(own).is_none() {
+        return vec![format!("{}: `{own}` is in no layer", source.name)];
+    }
     let mut complaints = Vec::new();
-    let Some(own_floor) = floor_of(own) else {
-        return vec![format!("{}: `{own}` stands on no floor", source.name)];
-    };
     for (index, line) in source.code.lines().enumerate() {
         let mut complain = |what: String| complaints.push(format!("{}:{}: {what}", source.name, index + 1));
-        for (at, _) in line.match_indices("crate::") {
-            // `$crate` belongs to a macro and names the same floors; another crate's `x_crate` does not.
-            if line[..at].ends_with(|c: char| c.is_alphanumeric() || c == '_') {
+        for (at, _) in line.match_indices("crate::").filter(|_| layers.is_some()) {
+            // `$crate` belongs to a macro, which may name itself; another crate's `x_crate` is not this one.
+            if line[..at].ends_with(|c: char| is_word(c) || c == '$') {
                 continue;
             }
             let rest = &line[at + "crate::".len()..];
-            let end = rest.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(rest.len());
-            match (&rest[..end], floor_of(&rest[..end])) {
-                ("", _) => complain("an import names its floor: neither `crate::*` nor `crate::{…}`".into()),
-                (module, _) if module == own => {}
-                (_, Some(floor)) if floor < own_floor => {}
-                (module, Some(_)) => complain(format!("`{own}` must not import `{module}`")),
-                (module, None) => complain(format!("`{module}` stands on no floor")),
+            let end = rest.find(|c: char| !is_word(c)).unwrap_or(rest.len());
+            let modules = match rest.strip_prefix('{') {
+                Some(list) => list.split('}').next().unwrap_or_default().split(',').map(str::trim).collect(),
+                None => vec![&rest[..end]],
+            };
+            for module in modules.into_iter().filter(|module| *module != own) {
+                match layer_of(module) {
+                    None => complain(format!("`{module}` is in no layer")),
+                    layer if layer < layer_of(own) => {}
+                    _ => complain(format!("`{own}` must not import `{module}`")),
+                }
             }
         }
         if line.contains("super::super::") {
-            complain("`super::super::` hides which floor is meant".into());
+            complain("`super::super::` hides which module is meant".into());
         }
     }
     complaints
@@ -171,7 +179,9 @@ fn upward_imports(source: &Source) -> Vec<String> {
 /// The files and folders of `folder` that import each other in a circle, and so can only be understood all
 /// at once. A folder counts as one, with the file of its name.
 fn circle(folder: &str, sources: &[Source]) -> Vec<String> {
-    let prefix = folder.replace("src/", "crate::").replace('/', "::") + "::";
+    // Of these folders, only `cli` is no crate of its own.
+    let prefix = folder.split('/').skip(if folder.starts_with("src/cli") { 1 } else { 2 });
+    let prefix = prefix.fold("crate::".to_owned(), |path, name| path + name + "::");
     let mut imports: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for source in sources {
         let Some(below) = source.name.strip_prefix(folder).and_then(|name| name.strip_prefix('/')) else {
@@ -179,7 +189,7 @@ fn circle(folder: &str, sources: &[Source]) -> Vec<String> {
         };
         let own = below.split(['/', '.']).next().unwrap_or_default();
         let shipped = source.code.split("#[cfg(test)]").next().unwrap_or_default();
-        for (at, _) in shipped.match_indices(&prefix).filter(|_| own != "mod") {
+        for (at, _) in shipped.match_indices(&prefix).filter(|_| !matches!(own, "mod" | "lib")) {
             let rest = &shipped[at + prefix.len()..];
             let names = match rest.strip_prefix('{') {
                 Some(list) => list.split('}').next().unwrap_or_default().split(',').collect(),
@@ -208,9 +218,9 @@ fn is_word(c: char) -> bool {
 fn the_parts_of_the_large_folders_import_each_other_in_no_circle() {
     let sources = sources("src");
     for folder in [
-        "src/app",
+        "src/context",
         "src/database",
-        "src/plan",
+        "src/recovery/plan",
         "src/cli",
         "src/cli/commands",
         "src/cli/commands/runbook",
@@ -227,10 +237,11 @@ fn the_parts_of_the_large_folders_import_each_other_in_no_circle() {
     assert_eq!(circle("src/cli", &round), ["a", "b"]);
 }
 
-/// The path by which other modules name `source`, without `crate::`.
+/// The path of `source`, from the name of its crate on.
 fn module_of(source: &Source) -> String {
-    let path = source.name.trim_start_matches("src/").trim_start_matches("engine/");
-    path.trim_end_matches(".rs").trim_end_matches("/mod").replace('/', "::")
+    let path = source.name.replace("src/cli/", "lifeboat/cli/");
+    let path = path.trim_start_matches("src/").trim_end_matches(".rs");
+    path.trim_end_matches("/mod").trim_end_matches("/lib").replace('/', "::")
 }
 
 /// The paths that follow `crate::` in `code`; `a::{b, c::D}` is `a::b` and `a::c::D`.
@@ -253,7 +264,8 @@ fn modules_in_circles(sources: &[Source]) -> Vec<String> {
     let is_in = |inner: &str, outer: &str| format!("{inner}::").starts_with(&format!("{outer}::"));
     let mut imports: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for (module, text) in &code {
-        for path in paths_in(text) {
+        let krate = module.split("::").next().unwrap_or_default();
+        for path in paths_in(text).iter().map(|path| format!("{krate}::{path}")) {
             let mut outward = std::iter::successors(Some(&*path), |path| Some(path.rsplit_once("::")?.0));
             let found = outward.find_map(|path| code.get_key_value(path)).map(|(name, _)| name.as_str());
             let other = found.filter(|other| !is_in(module, other) && !is_in(other, module));
@@ -282,14 +294,14 @@ fn no_modules_import_each_other_in_a_circle() {
         source("src/engine/x/c.rs", "use crate::x::a::{self, A};\nuse crate::x::d::D;"),
         source("src/engine/x/d.rs", "use crate::x::X;\n#[cfg(test)]\nmod tests {\n    use crate::x::a;\n}"),
     ];
-    assert_eq!(modules_in_circles(&sources), ["x::a", "x::b", "x::c"]);
+    assert_eq!(modules_in_circles(&sources), ["engine::x::a", "engine::x::b", "engine::x::c"]);
 }
 
 /// The compiler demands the permit, but cannot forbid a second holder or a call to the bare store.
 #[test]
 fn nothing_goes_round_the_permit_to_delete() {
     let mut complaints = Vec::new();
-    for source in sources("src").iter().filter(|source| source.floor_module() != Some("store")) {
+    for source in sources("src").iter().filter(|source| source.folder_and_module() != ("engine", "store")) {
         let may_permit = source.name == "src/engine/repo/objects/delete.rs";
         let goes_round =
             |line: &str| line.contains("store().delete") || line.contains("DeletePermit") && !may_permit;
@@ -349,27 +361,30 @@ fn every_file_says_what_it_is_for() {
 fn the_library_does_none_of_what_only_the_command_line_may_do() {
     let mut complaints = Vec::new();
     for source in sources("src") {
-        let module = source.floor_module().unwrap_or_default().to_owned();
-        let faces = matches!(module.as_str(), "cli" | "main");
-        let may_read = module == "cli" || source.name == "src/settings/environment.rs";
-        let may_exit = module == "cli" || source.name == "src/app/deadline.rs";
+        let (folder, module) = source.folder_and_module();
+        let faces = matches!(folder, "cli" | "main");
+        let may_read = folder == "cli" || source.name == "src/config/environment.rs";
+        let may_exit = folder == "cli" || source.name == "src/context/deadline.rs";
         let rules: &[(&[&str], bool, &str)] = &[
             (&["println!", "eprintln!", "print!(", "eprint!(", "dbg!"], faces, "the library never prints"),
             (
                 &["env::var", "env::args", "env::current_", "env::temp_dir", "std::env;", "std::env::{"],
                 may_read,
-                "ask `settings::environment`",
+                "ask `config::environment`",
             ),
             (&["process::exit", "process::abort"], may_exit, "the library never ends the process"),
-            (&["unsafe "], module == "sys", "unsafe stands in sys alone"),
+            (&["unsafe "], (folder, module) == ("engine", "sys"), "unsafe stands in sys alone"),
             (&["todo!", "unimplemented!"], false, "nothing is left for later"),
             (&["debug_assert"], false, "no profile runs it; use `assert!`"),
-            (&["use crate::*"], false, "every import names its floor"),
+            (&["use crate::*"], false, "every import names its module"),
         ];
-        let own = format!("pub use crate::{module}::");
+        let has_layers = LAYERS.iter().any(|(name, _)| *name == folder);
+        let own = if has_layers { format!("pub use crate::{module}::") } else { "pub use crate::".into() };
         for (number, line) in source.shipped() {
-            if line.contains("pub use crate::") && !line.contains(&own) {
-                complaints.push(format!("{}:{number}: a re-export hides a floor: {line}", source.name));
+            let is_ours = |name: &str| name == "crate" || Path::new("src").join(name).join("lib.rs").exists();
+            let origin = line.trim().strip_prefix("pub use ").and_then(|path| path.split("::").next());
+            if origin.is_some_and(is_ours) && !line.contains(&own) {
+                complaints.push(format!("{}:{number}: a re-export hides a layer: {line}", source.name));
             }
             for (words, allowed, rule) in rules {
                 if !allowed && words.iter().any(|word| line.contains(word)) {
@@ -544,12 +559,13 @@ fn every_command_that_is_named_exists() {
 fn the_rules_find_what_they_are_for() {
     let source = |name: &str, text: &str| Source::new(name.into(), text.into());
     for (name, text, complaints) in [
-        ("src/text/a.rs", "use crate::base::ids;", 0),
-        ("src/text/a.rs", "use crate::text::style; // crate::cli", 0),
-        ("src/text/a.rs", "use crate::cli::args;", 1),
-        ("src/store/a.rs", "let x = crate::crypto::seal();", 1),
-        ("src/store/a.rs", "use crate::{base, sys};", 1),
-        ("src/attic/a.rs", "", 1),
+        ("src/engine/text/a.rs", "use crate::base::ids;", 0),
+        ("src/engine/text/a.rs", "use crate::text::style; // crate::cli", 0),
+        ("src/engine/text/a.rs", "use crate::repo::config;", 1),
+        ("src/recovery/plan/a.rs", "use crate::drill::record;", 1),
+        ("src/engine/store/a.rs", "let x = crate::crypto::seal();", 1),
+        ("src/engine/store/a.rs", "use crate::{base, repo, sys};", 1),
+        ("src/engine/attic/a.rs", "", 1),
         ("src/main.rs", "use crate::cli;", 0),
     ] {
         assert_eq!(upward_imports(&source(name, text)).len(), complaints, "{name}: {text}");

@@ -7,13 +7,13 @@ use std::thread;
 use std::time::Duration;
 
 use bytes::Bytes;
-use lifeboat::crypto::x25519::Identity;
-use lifeboat::store::Store;
-use lifeboat::store::client::Client;
-use lifeboat::store::contract::check_contract;
-use lifeboat::store::error::StoreError;
-use lifeboat::store::s3::{S3Store, options::S3Options};
-use lifeboat::store::vault::ObjectVersion;
+use engine::crypto::x25519::Identity;
+use engine::store::Store;
+use engine::store::client::Client;
+use engine::store::contract::check_contract;
+use engine::store::error::StoreError;
+use engine::store::s3::{S3Store, options::S3Options};
+use engine::store::vault::ObjectVersion;
 use serde_json::Value;
 
 use crate::program::{Run, Sandbox, finish};
@@ -85,7 +85,7 @@ pub fn make_locked_bucket(weed: &Weed) {
     static MADE: std::sync::Once = std::sync::Once::new();
     MADE.call_once(|| {
         let maker = store(&format!("{}&{LOCK}", weed.url_in("locked")), OWNER, true);
-        let probe = lifeboat::store::key::Key::new("sessions/made").unwrap();
+        let probe = engine::store::key::Key::new("sessions/made").unwrap();
         Client::new(maker).unwrap().create(&probe, Bytes::new()).unwrap();
     });
 }

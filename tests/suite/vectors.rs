@@ -1,21 +1,21 @@
 //! What the format computes is what fixtures/vectors.json says, which was made by other code after FORMAT.md.
 
-use lifeboat::base::hex;
-use lifeboat::base::ids::{ChunkId, ChunkKind, PackName};
-use lifeboat::base::secret::Secret32;
-use lifeboat::chunker::{Chunker, ChunkerParams};
-use lifeboat::crypto::digest::sha256;
-use lifeboat::crypto::sign::{SigningKey, signature_to_text};
-use lifeboat::crypto::x25519::Identity;
-use lifeboat::crypto::{derive, sealed};
-use lifeboat::index::rows::{BlockRow, ChunkRow, PackRow};
-use lifeboat::pack::padding::padded_len;
-use lifeboat::pack::reader::chunk_id;
-use lifeboat::pack::writer::PackWriter;
-use lifeboat::repo::config::PublicHalves;
-use lifeboat::repo::tree::{decode_entry, encode_entry};
-use lifeboat::store::side::file;
-use lifeboat::store::side::layout::Layout;
+use engine::base::hex;
+use engine::base::ids::{ChunkId, ChunkKind, PackName};
+use engine::base::secret::Secret32;
+use engine::chunker::{Chunker, ChunkerParams};
+use engine::crypto::digest::sha256;
+use engine::crypto::sign::{SigningKey, signature_to_text};
+use engine::crypto::x25519::Identity;
+use engine::crypto::{derive, sealed};
+use engine::index::rows::{BlockRow, ChunkRow, PackRow};
+use engine::pack::padding::padded_len;
+use engine::pack::reader::chunk_id;
+use engine::pack::writer::PackWriter;
+use engine::repo::config::PublicHalves;
+use engine::repo::tree::{decode_entry, encode_entry};
+use engine::store::side::file;
+use engine::store::side::layout::Layout;
 use serde_json::Value;
 
 fn vectors() -> Value {

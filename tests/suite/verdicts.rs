@@ -99,7 +99,7 @@ fn a_name_as_it_is_listed_matches_its_file_in_every_option() {
     let listed = world.run(&["ls", &format!("latest:{}", world.path("source").display())]).stdout;
     let first = world.json(&["snapshots", "--json"])["snapshots"][0]["id"].as_str().unwrap().to_owned();
     for (number, name) in names.into_iter().enumerate() {
-        let printed = lifeboat::text::escape::bytes(name);
+        let printed = engine::text::escape::bytes(name);
         assert!(listed.contains(&printed), "{listed}");
         expect(&world.run(&["find", &printed]), 0, &format!("/source/{printed}"));
         let restored = |snapshot: &str, option: &[&str]| {

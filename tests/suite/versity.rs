@@ -12,15 +12,15 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use lifeboat::base::time::Clock as _;
-use lifeboat::store::Store;
-use lifeboat::store::client::Client;
-use lifeboat::store::contract::check_contract;
-use lifeboat::store::key::Key;
-use lifeboat::store::past;
-use lifeboat::store::probe::probe;
-use lifeboat::store::s3::{S3Store, options::S3Options};
-use lifeboat::sys::clock::SystemClock;
+use engine::base::time::Clock as _;
+use engine::store::Store;
+use engine::store::client::Client;
+use engine::store::contract::check_contract;
+use engine::store::key::Key;
+use engine::store::past;
+use engine::store::probe::probe;
+use engine::store::s3::{S3Store, options::S3Options};
+use engine::sys::clock::SystemClock;
 
 const OWNER: (&str, &str) = ("owner-key", "owner-secret");
 

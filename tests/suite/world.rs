@@ -7,7 +7,7 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use lifeboat::crypto::x25519::Identity;
+use engine::crypto::x25519::Identity;
 
 use crate::program::{Run, Sandbox, finish};
 pub use crate::trees::{noise, tree};

@@ -1,8 +1,5 @@
 //! Long campaigns play a seeded sample, unless `benches/campaigns.sh` runs them.
 
-// Each binary needs only some of this.
-#![allow(dead_code)]
-
 /// The value of `variable`, or else `usual`.
 pub fn number(variable: &str, usual: u64) -> u64 {
     std::env::var(variable).map_or(usual, |text| text.parse().expect(variable))

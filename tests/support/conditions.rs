@@ -1,6 +1,4 @@
 //! The conditions under which tests run, set before the harness starts. A variable that is set already stays.
-//!
-//! All three test binaries use this file.
 
 use std::env;
 

@@ -1,13 +1,10 @@
 //! Skips a test whose tool or privilege is missing, and says at the end of the run how many were skipped.
 //!
 //! Rust's test harness cannot skip at run time: such a test counts as passed, and what it prints is hidden.
-//! The summary therefore goes straight to standard error, when the process ends. All three test binaries use
-//! this file. A test may take for granted only a C compiler and what every Linux has: a shell, bash,
+//! The summary therefore goes straight to standard error, when the process ends.
+//! A test may take for granted only a C compiler and what every Linux has: a shell, bash,
 //! coreutils, findutils, diffutils, grep, sed and tar. For anything else it asks a probe here, which notes
 //! the skip and returns false, and it is marked `#[ignore = "system"]`. CI allows no skip in either tier.
-
-// Each binary needs only some of the probes.
-#![allow(dead_code)]
 
 use std::collections::BTreeMap;
 use std::ffi::c_int;

@@ -6,18 +6,19 @@ use std::ffi::OsString;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
-use crate::base::time::Timestamp;
+use config::excludes::ExcludeArgs;
+use config::values::{parse_host, parse_tag, parse_time};
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::base::time::Timestamp;
+use operations::backup::request::{Reading, Request, Stream};
+use operations::backup::run::Run;
+use operations::backup::task::chosen;
+use operations::backup::watched::run_one;
+use operations::notify;
+
 use crate::cli::commands::backup::report::dry_run;
-use crate::job::request::{Reading, Request, Stream};
-use crate::job::run::Run;
-use crate::job::task::chosen;
-use crate::job::watched::run_one;
-use crate::notifying;
-use crate::settings::excludes::ExcludeArgs;
-use crate::settings::values::{parse_host, parse_tag, parse_time};
 
 /// Take a snapshot of files, or of a program's output
 ///
@@ -204,7 +205,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         };
         if several {
             // Send this job's notifications now, without waiting for the other jobs.
-            notifying::finish(context, ErrorKind::Interrupted.exit_status());
+            notify::finish(context, ErrorKind::Interrupted.exit_status());
         }
         match result {
             Ok(Outcome::Done) => {}

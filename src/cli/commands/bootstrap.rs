@@ -1,11 +1,11 @@
 //! `lifeboat bootstrap`: restores a lost machine's configuration onto an empty machine.
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
-use crate::base::error_kind::ErrorKind;
-use crate::bootstrap::{BroughtBack, Request, bring_back};
-use crate::settings::values::parse_host;
-use crate::text::escape;
+use config::values::parse_host;
+use context::Context;
+use context::exit::{CommandResult, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::text::escape;
+use operations::bootstrap::{BroughtBack, Request, bring_back};
 
 /// Start on an empty machine: restore configuration, runbooks and plans
 ///

@@ -8,28 +8,27 @@ use std::thread;
 use std::time::Duration;
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
+use config::global::{GlobalArgs, opening_options};
+use config::values::parse_duration;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::hints::DAMAGE_HINT;
+use context::opening;
 use crossbeam_channel::{Sender, bounded, unbounded};
-
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::hints::DAMAGE_HINT;
-use crate::app::opening;
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
-use crate::browse::path::SnapPath;
-use crate::health::picture::Health;
-use crate::oversight::health;
-use crate::portal::access::{Access, PublicUrl};
-use crate::portal::catalogue::Share;
-use crate::portal::server::serve;
-use crate::portal::site::{Site, SiteOptions};
-use crate::repo::open::Repository;
-use crate::repo::open::prefetch::Purpose;
-use crate::settings::global::{GlobalArgs, opening_options};
-use crate::settings::values::parse_duration;
-use crate::store::directory_of;
-use crate::sys::file::absolute;
-use crate::text::{escape, format};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::browse::path::SnapPath;
+use engine::repo::open::Repository;
+use engine::repo::open::prefetch::Purpose;
+use engine::store::directory_of;
+use engine::sys::file::absolute;
+use engine::text::{escape, format};
+use monitoring::health::picture::Health;
+use operations::status::health;
+use web_ui::access::{Access, PublicUrl};
+use web_ui::catalogue::Share;
+use web_ui::server::serve;
+use web_ui::site::{Site, SiteOptions};
 
 /// Find and download files in a web browser
 ///

@@ -2,17 +2,17 @@
 use std::io::{BufWriter, Write as _};
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
+use config::values::SnapshotPath;
+use context::Context;
+use context::browsing::Opened;
+use context::choosing::FilterArgs;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::browse::cat;
+use engine::sys::status_line::Stdout;
 
-use crate::app::browsing::Opened;
-use crate::app::choosing::FilterArgs;
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
-use crate::browse::cat;
 use crate::cli::values::parse_snapshot_path;
-use crate::settings::values::SnapshotPath;
-use crate::sys::status_line::Stdout;
 
 /// Print files from a snapshot
 ///

@@ -5,38 +5,38 @@ pub(super) mod show;
 
 use std::time::{Duration, Instant};
 
+use config::values::parse_duration;
+use context::Context;
+use context::browsing::remember_damage;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::{choosing, opening, replicas, rotation, wear};
+use engine::base::check::{CheckRecord, CheckResult};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::crypto::derive::random_bytes;
+use engine::maintain::check::report::CheckReport;
+use engine::maintain::check::{self, CheckOptions, ReadData, check};
+use engine::maintain::replicas::catch_up;
+use engine::repo::census::take;
+use engine::repo::open::Repository;
+use engine::repo::read::IndexedRepository;
+use engine::repo::remedy::{Remedy, Step};
+use engine::repo::snapshot::remembered;
+use engine::store::replicas::compare::Comparison;
+use engine::store::replicas::compare::Depth;
+use engine::store::replicas::status::ReplicaState;
+use engine::sys::parallel;
+use engine::text::escape;
+use monitoring::health::kind::Kind;
+use monitoring::health::record::Figures;
+use monitoring::health::rotation::Turns;
+use operations::notify::{self, Activity};
+use operations::status::alarms;
+use operations::status::logs;
 use serde::Serialize;
 
-use crate::app::browsing::remember_damage;
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::{choosing, opening, replicas, rotation, wear};
-use crate::base::check::{CheckRecord, CheckResult};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
 use crate::cli::commands::replica::status;
 use crate::cli::values::{Subset, parse_subset};
-use crate::crypto::derive::random_bytes;
-use crate::health::kind::Kind;
-use crate::health::record::Figures;
-use crate::health::rotation::Turns;
-use crate::maintain::check::report::CheckReport;
-use crate::maintain::check::{self, CheckOptions, ReadData, check};
-use crate::maintain::replicas::catch_up;
-use crate::notifying::{self, Activity};
-use crate::oversight::alarms;
-use crate::oversight::logs;
-use crate::repo::census::take;
-use crate::repo::open::Repository;
-use crate::repo::read::IndexedRepository;
-use crate::repo::remedy::{Remedy, Step};
-use crate::repo::snapshot::remembered;
-use crate::settings::values::parse_duration;
-use crate::store::replicas::compare::Comparison;
-use crate::store::replicas::compare::Depth;
-use crate::store::replicas::status::ReplicaState;
-use crate::sys::parallel;
-use crate::text::escape;
 
 /// Look for damage in the repository
 ///
@@ -195,13 +195,13 @@ fn announce(
     let is_of_contents = matches!(&looked, Ok((Outcome::Told(ErrorKind::Damage), true)));
     let result = looked.map(|(outcome, _)| outcome);
     if is_of_contents {
-        notifying::resolve(context, activity, None);
-        notifying::ended(context, &of_contents, &result);
+        notify::resolve(context, activity, None);
+        notify::ended(context, &of_contents, &result);
     } else {
         if matches!(result, Ok(Outcome::Done)) && args.shard.is_none() {
-            notifying::resolve(context, &of_contents, None);
+            notify::resolve(context, &of_contents, None);
         }
-        notifying::ended(context, activity, &result);
+        notify::ended(context, activity, &result);
     }
     result
 }

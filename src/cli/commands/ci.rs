@@ -3,9 +3,8 @@
 //! Every CI system runs the same two scripts; only the surrounding template differs.
 
 use clap::ValueEnum;
-
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
+use context::Context;
+use context::exit::CommandResult;
 
 const FETCH: &str = include_str!("ci/fetch.sh");
 const DRILL: &str = include_str!("ci/drill.sh");

@@ -2,9 +2,8 @@
 
 use clap::ValueEnum;
 use clap_complete::Shell;
-
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
+use context::Context;
+use context::exit::CommandResult;
 
 /// Print a shell's completions
 ///

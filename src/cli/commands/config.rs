@@ -2,16 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::app::context::{Context, RepositoryChoice};
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::opening;
-use crate::app::published::{Row, SiteFiles};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
-use crate::schema::mistake::{self, Mistake};
-use crate::settings::model::Settings;
-use crate::settings::{self, SettingsError, doubts, former};
-use crate::text::{escape, format};
+use config::model::Settings;
+use config::{self, SettingsError, doubts, former};
+use context::exit::{CommandResult, Failure, Outcome};
+use context::opening;
+use context::published::{Row, SiteFiles};
+use context::{Context, RepositoryChoice};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::text::{escape, format};
+use support::schema::mistake::{self, Mistake};
 
 /// Commands for the configuration.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -49,17 +49,17 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
 }
 
 fn path(context: &Context) -> Result<PathBuf, Failure> {
-    settings::locate(context.global.config.as_deref(), &context.environment).ok_or_else(|| {
+    config::locate(context.global.config.as_deref(), &context.environment).ok_or_else(|| {
         let places: Vec<String> =
-            settings::usual_places(&context.environment).iter().map(escape::path).collect();
+            config::usual_places(&context.environment).iter().map(escape::path).collect();
         Failure::usage("there is no configuration file")
             .hint(format!("name one with --config, or make one of {}", places.join(", ")))
     })
 }
 
 fn check(path: &Path, context: &Context) -> CommandResult {
-    let source = settings::read(path)?;
-    let (loaded, mistakes) = match settings::parse(&source, path, &context.environment) {
+    let source = config::read(path)?;
+    let (loaded, mistakes) = match config::parse(&source, path, &context.environment) {
         Ok(loaded) => (loaded, Vec::new()),
         Err(SettingsError::Mistakes { mistakes, .. }) => (Settings::default(), mistakes),
         Err(error) => return Err(error.into()),

@@ -2,35 +2,34 @@
 
 mod rest;
 
+use config::values::parse_snapshot;
+use context::Context;
+use context::browsing::remember_met;
+use context::choosing::{FilterArgs, select};
+use context::exit::{CommandResult, Failure, Outcome};
+use context::secrets::OtherKeys;
+use context::{locks, opening, replicas};
+use engine::base::error_kind::{ErrorKind, chain};
+use engine::base::ids::SnapshotId;
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::browse::reading::Reading;
+use engine::maintain::repair::lost_packs;
+use engine::maintain::replicas::catch_up;
+use engine::remake;
+use engine::remake::copy::{Copier, CopyResult};
+use engine::remake::error::RemakeError;
+use engine::repo::open::Repository;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::choose::Skipped;
+use engine::repo::snapshot::choose::name::SnapshotName;
+use engine::repo::snapshot::choose::{SnapshotList, describe};
+use engine::repo::wal;
+use engine::sys::parallel;
+use engine::text::{escape, format};
+use operations::notify::{self, Activity};
+use operations::status::rotation;
 use serde::Serialize;
-
-use crate::app::browsing::remember_met;
-use crate::app::choosing::{FilterArgs, select};
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::secrets::OtherKeys;
-use crate::app::{locks, opening, replicas};
-use crate::base::error_kind::{ErrorKind, chain};
-use crate::base::ids::SnapshotId;
-use crate::base::role::Role;
-use crate::base::time::Timestamp;
-use crate::browse::reading::Reading;
-use crate::maintain::repair::lost_packs;
-use crate::maintain::replicas::catch_up;
-use crate::notifying::{self, Activity};
-use crate::oversight::rotation;
-use crate::remake;
-use crate::remake::copy::{Copier, CopyResult};
-use crate::remake::error::RemakeError;
-use crate::repo::open::Repository;
-use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::choose::Skipped;
-use crate::repo::snapshot::choose::name::SnapshotName;
-use crate::repo::snapshot::choose::{SnapshotList, describe};
-use crate::repo::wal;
-use crate::settings::values::parse_snapshot;
-use crate::sys::parallel;
-use crate::text::{escape, format};
 
 /// Maximum number of lost paths printed per snapshot.
 const SHOWN: usize = 10;
@@ -123,7 +122,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         return copy(args, context);
     }
     let activity = Activity::of_repository("copy", &context.repository(None)?);
-    notifying::reported(context, activity, |_| copy(args, context))
+    notify::reported(context, activity, |_| copy(args, context))
 }
 
 fn copy(args: &Args, context: &Context) -> CommandResult {

@@ -8,13 +8,14 @@ mod place;
 mod report;
 pub mod restore;
 
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
+use context::Context;
+use context::exit::CommandResult;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
+use operations::notify::{self, Activity};
+
 use crate::cli::commands::database::list::ListArgs;
 use crate::cli::commands::database::restore::RestoreArgs;
-use crate::notifying::{self, Activity};
-use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
 
 /// Commands for database dumps.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -46,7 +47,7 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
                 args.name.clone().or(args.snapshot.clone()).unwrap_or_else(|| "the only one".into());
             let name = format!("{}/{database}", of_repository.name);
             let activity = Activity { name, ..of_repository };
-            notifying::reported(context, activity, |_| restore::run(args, context))
+            notify::reported(context, activity, |_| restore::run(args, context))
         }
     }
 }

@@ -11,22 +11,22 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use config::environment::VARIABLES;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::output::Output;
+use context::scratch::Scratch;
+use engine::base::error_kind::ErrorKind;
+use engine::base::monitor::Interrupt;
+use engine::crypto::x25519::Identity;
+use engine::sys::child::{Ending, Environment};
+use engine::sys::command::{Input, Invocation};
+use engine::sys::file::atomic_write;
+use engine::text::{escape, format};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::output::Output;
-use crate::app::scratch::Scratch;
-use crate::base::error_kind::ErrorKind;
-use crate::base::monitor::Interrupt;
 use crate::cli::commands::demo::compare::Manifest;
-use crate::crypto::x25519::Identity;
-use crate::settings::environment::VARIABLES;
-use crate::sys::child::{Ending, Environment};
-use crate::sys::command::{Input, Invocation};
-use crate::sys::file::atomic_write;
-use crate::text::{escape, format};
 
 /// Maximum output captured per step for the JSON document.
 const OUTPUT_MAX_BYTES: usize = 16 << 20;

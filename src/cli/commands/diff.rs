@@ -4,18 +4,18 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::ffi::OsStringExt as _;
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
+use context::Context;
+use context::browsing::{Opened, listed_path};
+use context::choosing::{self, FilterArgs, path_of};
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::role::Role;
+use engine::browse::diff::{Change, ChangeKind, DiffOptions, diff_snapshots};
+use engine::browse::diff_live::{Live, diff_live};
+use engine::browse::error::BrowseError;
+use engine::sys::status_line::Stdout;
+use engine::text::format;
 
-use crate::app::browsing::{Opened, listed_path};
-use crate::app::choosing::{self, FilterArgs, path_of};
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::role::Role;
-use crate::browse::diff::{Change, ChangeKind, DiffOptions, diff_snapshots};
-use crate::browse::diff_live::{Live, diff_live};
-use crate::browse::error::BrowseError;
 use crate::cli::values::{DiffSide, parse_diff_side};
-use crate::sys::status_line::Stdout;
-use crate::text::format;
 
 /// Compare two snapshots, or a snapshot and the live tree
 ///

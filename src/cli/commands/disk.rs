@@ -1,23 +1,24 @@
 //! `lifeboat disk`: the disks that take turns at a repository's address.
 
-use crate::app::context::{Context, RepositoryChoice};
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::opening::{self, Credentials};
-use crate::app::{disks, replicas, rotation};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::opening::{self, Credentials};
+use context::{Context, RepositoryChoice};
+use context::{disks, replicas, rotation};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::repo::config::ConfigError;
+use engine::repo::open::check_fingerprint;
+use engine::store::directory_of;
+use engine::store::place::Scheme;
+use engine::store::replicas::spec::name_fault;
+use engine::text::escape;
+use monitoring::health::picture::DiskHealth;
+use monitoring::health::rotation::Turns;
+use monitoring::health::screen;
+use operations::setup::point_in_time;
+use operations::status::rotation::{add_copy, add_empty, equip};
+
 use crate::cli::commands::replica::{self, SyncArgs};
-use crate::health::picture::DiskHealth;
-use crate::health::rotation::Turns;
-use crate::health::screen;
-use crate::oversight::rotation::{add_copy, add_empty, equip};
-use crate::repo::config::ConfigError;
-use crate::repo::open::check_fingerprint;
-use crate::setup::point_in_time;
-use crate::store::directory_of;
-use crate::store::place::Scheme;
-use crate::store::replicas::spec::name_fault;
-use crate::text::escape;
 
 /// Commands for disks that take turns.
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -6,14 +6,15 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
+use config::values::{parse_duration, parse_size};
+use context::Context;
+use context::exit::CommandResult;
+use context::guarding::TrustedArg;
+use operations::drill;
+use operations::drill::Request;
+use support::schema::values::parse_percent;
 
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
-use crate::app::guarding::TrustedArg;
 use crate::cli::values::parse_secret;
-use crate::recovery::drill;
-use crate::recovery::drill::Request;
-use crate::settings::values::{parse_duration, parse_percent, parse_size};
 
 /// Rehearse recoveries, and prove that they work
 ///

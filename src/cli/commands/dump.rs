@@ -5,20 +5,20 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
+use config::values::SnapshotPath;
+use context::Context;
+use context::browsing::Opened;
+use context::choosing::FilterArgs;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::browse::dump;
+use engine::browse::error::BrowseError;
+use engine::sys::status_line::Stdout;
+use engine::sys::terminal;
+use engine::text::{escape, format};
 
-use crate::app::browsing::Opened;
-use crate::app::choosing::FilterArgs;
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
-use crate::browse::dump;
-use crate::browse::error::BrowseError;
 use crate::cli::values::parse_snapshot_path;
-use crate::settings::values::SnapshotPath;
-use crate::sys::status_line::Stdout;
-use crate::sys::terminal;
-use crate::text::{escape, format};
 
 /// Write a directory from a snapshot as a tar archive
 ///

@@ -4,22 +4,21 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
-
-use crate::app::browsing::{Opened, listed_path, write_row};
-use crate::app::choosing::{FilterArgs, path_of, time_options};
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::role::Role;
-use crate::base::time::Timestamp;
-use crate::browse::error::BrowseError;
-use crate::browse::find::{FindOptions, find};
-use crate::browse::row::Row;
-use crate::browse::walk::Unreadable;
-use crate::repo::snapshot::choose::name::SnapshotName;
-use crate::repo::tree::EntryKind;
-use crate::settings::values::{parse_size, parse_snapshot, parse_time};
-use crate::sys::status_line::Stdout;
-use crate::text::{escape, format};
+use config::values::{parse_size, parse_snapshot, parse_time};
+use context::Context;
+use context::browsing::{Opened, listed_path, write_row};
+use context::choosing::{FilterArgs, path_of, time_options};
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::browse::error::BrowseError;
+use engine::browse::find::{FindOptions, find};
+use engine::browse::row::Row;
+use engine::browse::walk::Unreadable;
+use engine::repo::snapshot::choose::name::SnapshotName;
+use engine::repo::tree::EntryKind;
+use engine::sys::status_line::Stdout;
+use engine::text::{escape, format};
 
 /// Find files by name in snapshots
 ///

@@ -2,22 +2,22 @@
 
 use std::time::Duration;
 
+use config::retention::RetentionSettings;
+use config::values::{parse_duration, parse_host};
+use context::Context;
+use context::exit::{CommandResult, Outcome};
+use context::replicas;
+use engine::base::error_kind::ErrorKind;
+use engine::base::ids::SnapshotId;
+use engine::base::time::Timestamp;
+use engine::text::format;
+use engine::text::table::Table;
+use operations::forget::plan::{GroupPlan, Wanted, wanted};
+use operations::forget::{Request, forget};
+use operations::notify::{self, Activity};
 use serde::Serialize;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
-use crate::app::replicas;
-use crate::base::error_kind::ErrorKind;
-use crate::base::ids::SnapshotId;
-use crate::base::time::Timestamp;
 use crate::cli::commands::prune;
-use crate::notifying::{self, Activity};
-use crate::retention::plan::{GroupPlan, Wanted, wanted};
-use crate::retention::{Request, forget};
-use crate::settings::retention::RetentionSettings;
-use crate::settings::values::{parse_duration, parse_host};
-use crate::text::format;
-use crate::text::table::Table;
 
 /// Forget snapshots by a policy, or by name
 ///
@@ -107,7 +107,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
                 && failure.kind() != ErrorKind::Usage
                 && let Ok(choice) = context.repository(job)
             {
-                notifying::ended(context, &Activity::of_repository("prune", &choice), &Err(failure.clone()));
+                notify::ended(context, &Activity::of_repository("prune", &choice), &Err(failure.clone()));
             }
         })?;
     let outcome = if args.prune && args.dry_run {

@@ -4,19 +4,19 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 use std::path::PathBuf;
 
-use crate::app::browsing::{self, Opened};
-use crate::app::choosing::{self, FilterArgs, path_of};
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure};
-use crate::base::role::Role;
-use crate::base::time::Timestamp;
-use crate::browse::growth::{Added, growth};
-use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::choose::name::SnapshotName;
-use crate::repo::tree::lookup::show;
-use crate::settings::values::{parse_end, parse_snapshot, parse_time};
-use crate::text::format;
-use crate::text::table::Table;
+use config::values::{parse_end, parse_snapshot, parse_time};
+use context::Context;
+use context::browsing::{self, Opened};
+use context::choosing::{self, FilterArgs, path_of};
+use context::exit::{CommandResult, Failure};
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::browse::growth::{Added, growth};
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::choose::name::SnapshotName;
+use engine::repo::tree::lookup::show;
+use engine::text::format;
+use engine::text::table::Table;
 
 /// Show which directories make the backups grow
 ///

@@ -1,13 +1,13 @@
 //! `lifeboat help`: the help of a command, or the global options.
 
 use clap::Args as _;
+use config::global::GlobalArgs;
+use context::Context;
+use context::exit::{CommandResult, Failure};
+use engine::text::style::Style;
+use support::schema::mistake::nearest;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure};
 use crate::cli::other_tools;
-use crate::schema::mistake::nearest;
-use crate::settings::global::GlobalArgs;
-use crate::text::style::Style;
 
 /// Show the help of a command, or the options that every command has
 #[derive(Clone, Debug, clap::Args)]

@@ -3,21 +3,21 @@
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::app::browsing::Opened;
-use crate::app::choosing::{FilterArgs, path_of};
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure};
-use crate::base::role::Role;
-use crate::browse::history::{Change, Version, history};
-use crate::browse::path::SnapPath;
-use crate::browse::row::{encode_path, kind_word};
-use crate::database::manifest::layout::joined;
-use crate::repo::tree::EntryKind;
-use crate::sys::exact_path;
-use crate::sys::file::absolute;
-use crate::sys::quote;
-use crate::text::table::Table;
-use crate::text::{escape, format};
+use context::Context;
+use context::browsing::Opened;
+use context::choosing::{FilterArgs, path_of};
+use context::exit::{CommandResult, Failure};
+use database::manifest::layout::joined;
+use engine::base::role::Role;
+use engine::browse::history::{Change, Version, history};
+use engine::browse::path::SnapPath;
+use engine::browse::row::{encode_path, kind_word};
+use engine::repo::tree::EntryKind;
+use engine::sys::exact_path;
+use engine::sys::file::absolute;
+use engine::sys::quote;
+use engine::text::table::Table;
+use engine::text::{escape, format};
 
 /// List the versions of one file
 ///

@@ -8,12 +8,12 @@ mod mark;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure};
-use crate::base::time::Timestamp;
-use crate::repo::hosts::notes::Deed;
-use crate::repo::hosts::notes::Mark;
-use crate::settings::values::{parse_duration, parse_end, parse_host, parse_size};
+use config::values::{parse_duration, parse_end, parse_host, parse_size};
+use context::Context;
+use context::exit::{CommandResult, Failure};
+use engine::base::time::Timestamp;
+use engine::repo::hosts::notes::Deed;
+use engine::repo::hosts::notes::Mark;
 
 /// Commands for the hosts of a repository; see lifeboat-fleet(7).
 #[derive(Clone, Debug, clap::Subcommand)]

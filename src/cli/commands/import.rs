@@ -4,8 +4,8 @@ mod report;
 pub mod restic;
 mod tar;
 
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
+use context::Context;
+use context::exit::CommandResult;
 
 /// Commands for imports.
 #[derive(Clone, Debug, clap::Subcommand)]

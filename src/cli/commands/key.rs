@@ -5,12 +5,13 @@ mod show;
 
 use std::path::PathBuf;
 
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
-use crate::app::new_keys::NewPassphraseArgs;
-use crate::base::role::Role;
+use config::values::parse_host;
+use context::Context;
+use context::exit::CommandResult;
+use context::new_keys::NewPassphraseArgs;
+use engine::base::role::Role;
+
 use crate::cli::values::{Words, one_of};
-use crate::settings::values::parse_host;
 
 /// Commands for key slots. Each slot opens one role of the repository for one recipient; changing slots
 /// never rewrites data.

@@ -2,19 +2,20 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
+use config::values::parse_host;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::text::{escape, format};
+use operations::kit::create::{self, Created};
+use operations::kit::gaps::Limit;
+use operations::kit::key::KeyArgs;
+use operations::kit::open;
+use operations::kit::test::{ReadFile, test};
+use recovery::boot_image::dhcp;
+
 use crate::cli::commands::bootstrap;
 use crate::cli::commands::recover;
-use crate::kit::create::{self, Created};
-use crate::kit::gaps::Limit;
-use crate::kit::key::KeyArgs;
-use crate::kit::open;
-use crate::kit::test::{ReadFile, test};
-use crate::medium::dhcp;
-use crate::settings::values::parse_host;
-use crate::text::{escape, format};
 
 /// Commands for recovery kits.
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -6,18 +6,17 @@ mod sweep;
 
 use std::time::Duration;
 
+use config::values::parse_duration;
+use context::Context;
+use context::exit::CommandResult;
+use context::locks;
+use engine::maintain::lock::Place;
+use engine::store::error::StoreError;
+use engine::store::vault::{Guard, LockPolicy, ObjectVersion};
+use engine::text::format;
+use engine::text::table::Table;
+use operations::notify::{self, Activity};
 use serde::Serialize;
-
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
-use crate::app::locks;
-use crate::maintain::lock::Place;
-use crate::notifying::{self, Activity};
-use crate::settings::values::parse_duration;
-use crate::store::error::StoreError;
-use crate::store::vault::{Guard, LockPolicy, ObjectVersion};
-use crate::text::format;
-use crate::text::table::Table;
 
 /// Commands for Object Lock.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -138,11 +137,11 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
         Command::Extend(args) if args.dry_run => extend::run(args, context, &mut String::new()),
         Command::Extend(args) => {
             let activity = Activity::of_repository("lock-extend", &context.repository(None)?);
-            notifying::reported(context, activity, |activity| extend::run(args, context, &mut activity.found))
+            notify::reported(context, activity, |activity| extend::run(args, context, &mut activity.found))
         }
         Command::Audit(args) => {
             let activity = Activity::of_repository("lock-audit", &context.repository(None)?);
-            notifying::reported(context, activity, |activity| audit::run(args, context, activity))
+            notify::reported(context, activity, |activity| audit::run(args, context, activity))
         }
     }
 }

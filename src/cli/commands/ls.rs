@@ -2,18 +2,18 @@
 use std::io::{BufWriter, Write as _};
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
+use config::values::SnapshotPath;
+use context::Context;
+use context::browsing::{Opened, write_row};
+use context::choosing::FilterArgs;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::role::Role;
+use engine::browse::error::BrowseError;
+use engine::browse::ls;
+use engine::browse::row::Row;
+use engine::sys::status_line::Stdout;
 
-use crate::app::browsing::{Opened, write_row};
-use crate::app::choosing::FilterArgs;
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::role::Role;
-use crate::browse::error::BrowseError;
-use crate::browse::ls;
-use crate::browse::row::Row;
 use crate::cli::values::parse_snapshot_path;
-use crate::settings::values::SnapshotPath;
-use crate::sys::status_line::Stdout;
 
 /// List the contents of a snapshot
 ///

@@ -2,15 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::text::escape;
+use recovery::drill::tool_less::RESTORE_SCRIPT;
+use support::schema::mistake::nearest;
+
 use crate::cli::guides::{GUIDES, overview};
 use crate::cli::manual::{self, Page};
 use crate::cli::plain_manual::plain;
-use crate::drill::tool_less::RESTORE_SCRIPT;
-use crate::schema::mistake::nearest;
-use crate::text::escape;
 
 /// The specification of the repository format. It is printed as it is written, for those who build a reader.
 const FORMAT: &str = include_str!("../../../docs/FORMAT.md");

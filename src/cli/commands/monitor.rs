@@ -6,20 +6,21 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::app::choosing;
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
-use crate::base::hex::percent;
+use config::values::{parse_duration, parse_host};
+use context::Context;
+use context::choosing;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::base::hex::percent;
+use engine::sys::file::atomic_write_with;
+use engine::sys::http::{HttpClient, HttpOptions, HttpRequest};
+use monitoring::health::monitor::nagios::{Limits, State, check, line};
+use monitoring::health::monitor::{dashboard, prometheus, rules, serve, zabbix};
+use monitoring::health::overview;
+use monitoring::health::picture::is_named;
+use monitoring::health::record::Records;
+
 use crate::cli::commands::status;
-use crate::health::monitor::nagios::{Limits, State, check, line};
-use crate::health::monitor::{dashboard, prometheus, rules, serve, zabbix};
-use crate::health::overview;
-use crate::health::picture::is_named;
-use crate::health::record::Records;
-use crate::settings::values::{parse_duration, parse_host};
-use crate::sys::file::atomic_write_with;
-use crate::sys::http::{HttpClient, HttpOptions, HttpRequest};
 
 /// Commands for monitoring systems.
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -5,26 +5,26 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
+use config::values::SnapshotPath;
+use context::Context;
+use context::browsing::{followed, remember_met};
+use context::choosing::{self, FilterArgs};
+use context::exit::{CommandResult, Failure, Outcome};
+use context::hints::DAMAGE_HINT;
+use context::{guarding, opening};
+use engine::base::error_kind::ErrorKind;
+use engine::base::monitor::Silent;
+use engine::base::role::Role;
+use engine::browse::reading::Reading;
+use engine::mount::{MountError, Options, Shown, mount};
+use engine::repo::open::prefetch::Purpose;
+use engine::repo::read::IndexedRepository;
+use engine::sys::error::SysError;
+use engine::sys::file::absolute;
+use engine::sys::quote;
+use engine::text::escape;
 
-use crate::app::browsing::{followed, remember_met};
-use crate::app::choosing::{self, FilterArgs};
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::hints::DAMAGE_HINT;
-use crate::app::{guarding, opening};
-use crate::base::error_kind::ErrorKind;
-use crate::base::monitor::Silent;
-use crate::base::role::Role;
-use crate::browse::reading::Reading;
 use crate::cli::values::parse_snapshot_path;
-use crate::mount::{MountError, Options, Shown, mount};
-use crate::repo::open::prefetch::Purpose;
-use crate::repo::read::IndexedRepository;
-use crate::settings::values::SnapshotPath;
-use crate::sys::error::SysError;
-use crate::sys::file::absolute;
-use crate::sys::quote;
-use crate::text::escape;
 
 /// Show snapshots as a read-only file system
 ///

@@ -10,20 +10,19 @@ use std::io::Read as _;
 use std::time::Duration;
 
 use clap::builder::PossibleValuesParser;
-
-use crate::app::choosing;
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
-use crate::base::saved;
-use crate::notify::entry::{Entry, State};
-use crate::notify::error::NotifyError;
-use crate::notify::event::{Event, Outcome as EventOutcome, Severity};
-use crate::notify::model::Rule;
-use crate::notify::notifier::Raised;
-use crate::notifying::{self, Notifications};
-use crate::settings::values::parse_duration;
-use crate::text::escape;
+use config::values::parse_duration;
+use context::Context;
+use context::choosing;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::base::saved;
+use engine::text::escape;
+use monitoring::notify::entry::{Entry, State};
+use monitoring::notify::error::NotifyError;
+use monitoring::notify::event::{Event, Outcome as EventOutcome, Severity};
+use monitoring::notify::model::Rule;
+use monitoring::notify::notifier::Raised;
+use operations::notify::{self, Notifications};
 
 const OUTBOX_EXAMPLES: &str = examples! {
     "lifeboat notify outbox": "List messages that are waiting or did not arrive.",
@@ -242,7 +241,7 @@ fn flush(args: &FlushArgs, context: &Context) -> CommandResult {
             done.delivered, done.pending, done.failed, done.in_doubt
         ));
     }
-    notifying::warn(context, &done);
+    notify::warn(context, &done);
     Ok(if done.troubles.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Failed) })
 }
 
@@ -285,7 +284,7 @@ pub fn send(args: &SendArgs, context: &Context) -> CommandResult {
         let count = entry.deliveries.iter().filter(|one| one.state == State::Delivered).count();
         context.output.note(&escape::text(&format!("event {id}: {count} notified")));
     }
-    notifying::warn(context, &done);
+    notify::warn(context, &done);
     Ok(outcome_of(&entry))
 }
 

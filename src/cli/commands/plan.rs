@@ -9,16 +9,16 @@ mod show;
 use std::path::PathBuf;
 
 use clap::ValueEnum;
+use config::values::parse_snapshot;
+use context::Context;
+use context::choosing::FilterArgs;
+use context::exit::CommandResult;
+use context::guarding::TrustedArg;
+use engine::repo::snapshot::choose::name::SnapshotName;
+use recovery::plan::file::model::TargetKind;
 
-use crate::app::choosing::FilterArgs;
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
-use crate::app::guarding::TrustedArg;
 use crate::cli::values::{Words, one_of, parse_secret};
 use crate::cli::warm_up::ColdArgs;
-use crate::plan::file::model::TargetKind;
-use crate::repo::snapshot::choose::name::SnapshotName;
-use crate::settings::values::parse_snapshot;
 
 /// Commands for plans.
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -2,19 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use crate::app::choosing::{FilterArgs, select};
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure};
-use crate::app::{opening, replicas};
-use crate::base::error_kind::ErrorKind;
-use crate::base::ids::SnapshotId;
-use crate::base::role::Role;
-use crate::base::time::Timestamp;
-use crate::repo::census::protections;
-use crate::repo::snapshot::choose::name::SnapshotName;
-use crate::repo::validity::forget::{DecisionKind, Decisions, decide};
-use crate::settings::values::{parse_end, parse_snapshot};
-use crate::text::format;
+use config::values::{parse_end, parse_snapshot};
+use context::Context;
+use context::choosing::{FilterArgs, select};
+use context::exit::{CommandResult, Failure};
+use context::{opening, replicas};
+use engine::base::error_kind::ErrorKind;
+use engine::base::ids::SnapshotId;
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::repo::census::protections;
+use engine::repo::snapshot::choose::name::SnapshotName;
+use engine::repo::validity::forget::{DecisionKind, Decisions, decide};
+use engine::text::format;
 
 /// Protect snapshots from being forgotten
 ///

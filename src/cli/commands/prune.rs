@@ -2,27 +2,28 @@
 
 use std::time::Duration;
 
-use crate::app::context::Context;
-use crate::app::epochs::lock_epochs;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::{opening, replicas, versions};
-use crate::base::error_kind::ErrorKind;
-use crate::base::ids::SnapshotId;
-use crate::base::role::Role;
-use crate::health::record::{Figures, Replica};
-use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::regroup::RegroupLimits;
-use crate::maintain::collect::repack::RepackLimits;
-use crate::maintain::collect::report::{CollectReport, Ending};
-use crate::maintain::collect::{self, CollectOptions, collect, foresee, log};
-use crate::maintain::repair::repair_index;
-use crate::maintain::replicas::catch_up;
-use crate::notifying::{self, Activity};
-use crate::repo::open::Repository;
-use crate::settings::model::JobSettings;
-use crate::settings::values::{parse_duration, parse_percent, parse_size};
-use crate::sys::process;
-use crate::text::{escape, format};
+use config::model::JobSettings;
+use config::values::{parse_duration, parse_size};
+use context::Context;
+use context::epochs::lock_epochs;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::{opening, replicas, versions};
+use engine::base::error_kind::ErrorKind;
+use engine::base::ids::SnapshotId;
+use engine::base::role::Role;
+use engine::maintain::collect::error::CollectError;
+use engine::maintain::collect::regroup::RegroupLimits;
+use engine::maintain::collect::repack::RepackLimits;
+use engine::maintain::collect::report::{CollectReport, Ending};
+use engine::maintain::collect::{self, CollectOptions, collect, foresee, log};
+use engine::maintain::repair::repair_index;
+use engine::maintain::replicas::catch_up;
+use engine::repo::open::Repository;
+use engine::sys::process;
+use engine::text::{escape, format};
+use monitoring::health::record::{Figures, Replica};
+use operations::notify::{self, Activity};
+use support::schema::values::parse_percent;
 
 /// The default for `--max-unused` when only `--max-repack` is given.
 const MAX_UNUSED_PERCENT: f64 = 5.0;
@@ -147,7 +148,7 @@ fn collected(
         }
         Ok(outcome)
     };
-    if args.dry_run { work(&mut activity.clone()) } else { notifying::reported(context, activity, work) }
+    if args.dry_run { work(&mut activity.clone()) } else { notify::reported(context, activity, work) }
 }
 
 fn collect_in(

@@ -3,27 +3,29 @@
 mod remains;
 mod show;
 
-use crate::app::context::{Context, RepositoryChoice};
-use crate::app::epochs::lock_epochs;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::stranger::Stranger;
-use crate::app::{browsing, locks, opening};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
-use crate::base::time::Timestamp;
+use context::epochs::lock_epochs;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::stranger::Stranger;
+use context::{Context, RepositoryChoice};
+use context::{browsing, locks, opening};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::maintain::lock::{self, Place, extend};
+use engine::maintain::recover::apply::Recovered;
+use engine::maintain::recover::history::History;
+use engine::maintain::recover::plan::Plan;
+use engine::maintain::recover::proof::Proof;
+use engine::maintain::recover::survey::SurveyError;
+use engine::maintain::recover::survey::{Opener as _, Survey, Unopened};
+use engine::maintain::recover::{RecoverError, Request};
+use engine::repo::open::stores::{Expect, connect};
+use engine::store::client::Client;
+use engine::store::past::at;
+use engine::store::vault::is_locked_kind;
+use engine::text::{escape, format};
+
 use crate::cli::commands::recover::show::{Ending, Report};
-use crate::maintain::lock::{self, Place, extend};
-use crate::maintain::recover::apply::Recovered;
-use crate::maintain::recover::history::History;
-use crate::maintain::recover::plan::Plan;
-use crate::maintain::recover::proof::Proof;
-use crate::maintain::recover::survey::{Opener as _, Survey, Unopened};
-use crate::maintain::recover::{RecoverError, Request};
-use crate::repo::open::stores::{Expect, connect};
-use crate::store::client::Client;
-use crate::store::past::at;
-use crate::store::vault::is_locked_kind;
-use crate::text::{escape, format};
 
 /// For those who took this command for the one that gets data out of the repository.
 const OTHER_COMMANDS: &str = "\
@@ -102,8 +104,8 @@ pub fn run_on(args: &Args, choice: RepositoryChoice, context: &Context) -> Comma
         Request { as_of, restores_keys: args.keys, pinned: stranger.pin_for(&history.places[0].client) };
     let progress = context.output.progress();
     let working = lock::Context { monitor: &*progress, interrupt: context.interrupt()? };
-    let (survey, unopened) = Survey::take(history, &request, &stranger, &working)?;
-    let plan = Plan::make(survey, &request, context.clock.now(), &working)?;
+    let (survey, unopened) = Survey::take(history, &request, &stranger, &working).map_err(survey_failure)?;
+    let plan = Plan::make(survey, &request, context.clock.now(), &working).map_err(recover_failure)?;
     let mut report = Report {
         plan: &plan,
         as_of,
@@ -122,12 +124,12 @@ pub fn run_on(args: &Args, choice: RepositoryChoice, context: &Context) -> Comma
     let result = match &args.to {
         Some(to) => {
             let target = target(context, &choice, &plan.history.places, to)?;
-            report.copied = Some((plan.copy(&target, &working)?, to));
+            report.copied = Some((plan.copy(&target, &working).map_err(recover_failure)?, to));
             Some(target)
         }
         None if args.apply => {
             for at in &chosen {
-                let done = plan.apply(*at, &working)?;
+                let done = plan.apply(*at, &working).map_err(recover_failure)?;
                 lock_again(context, &plan.history.places[*at], &done, &working);
                 report.applied.push(done);
             }
@@ -262,7 +264,7 @@ fn finish(
     repository.keyring().need(Role::Maintainer, "bringing snapshots back")?;
     if !plan.revival.is_empty() {
         let _only_writer = lock_epochs(&repository)?;
-        plan.revival.sign(&repository, context.clock.now())?;
+        plan.revival.sign(&repository, context.clock.now()).map_err(recover_failure)?;
         repository = stranger.open(client.clone())?;
     }
     for slot in plan.renew_slots(&repository)? {
@@ -274,7 +276,7 @@ fn finish(
         remains::warn(context, plan, &repository, clean)?;
     }
     let indexed = repository.load_index()?;
-    let proof = Proof::of(plan, &indexed, context.clock.now(), working)?;
+    let proof = Proof::of(plan, &indexed, context.clock.now(), working).map_err(recover_failure)?;
     if proof.report.known != *indexed.damage() {
         browsing::remember_damage(context, &indexed, &proof.report.known);
     }
@@ -294,20 +296,24 @@ fn warn_of_key(context: &Context, why: Unopened<Failure>) {
         .warning(&format!("{why}; without a key, planted objects and forgotten snapshots are not found"));
 }
 
-impl From<RecoverError> for Failure {
-    fn from(error: RecoverError) -> Self {
-        let failure = Failure::of(error.kind(), &error);
-        if matches!(error, RecoverError::Displaced { .. }) {
-            return failure
-                .hint("restore from a copy; if the new repository is yours, see `lifeboat key trust`");
-        }
-        let RecoverError::Several { found, .. } = &error else { return failure };
-        let line = |(fingerprint, time): &(String, Timestamp)| {
-            format!("\n    {}   # {fingerprint}", show::command(&["--as-of", &format::rfc3339(*time)]))
-        };
-        failure.hint(format!(
-            "choose by its fingerprint; the oldest is first:{}",
-            found.iter().map(line).collect::<String>()
-        ))
+pub(super) fn survey_failure(error: SurveyError<Failure>) -> Failure {
+    match error {
+        SurveyError::Recover(error) => recover_failure(error),
+        SurveyError::Open(failure) => failure,
     }
+}
+
+pub(super) fn recover_failure(error: RecoverError) -> Failure {
+    let failure = Failure::of(error.kind(), &error);
+    if matches!(error, RecoverError::Displaced { .. }) {
+        return failure.hint("restore from a copy; if the new repository is yours, see `lifeboat key trust`");
+    }
+    let RecoverError::Several { found, .. } = &error else { return failure };
+    let line = |(fingerprint, time): &(String, Timestamp)| {
+        format!("\n    {}   # {fingerprint}", show::command(&["--as-of", &format::rfc3339(*time)]))
+    };
+    failure.hint(format!(
+        "choose by its fingerprint; the oldest is first:{}",
+        found.iter().map(line).collect::<String>()
+    ))
 }

@@ -10,26 +10,27 @@ mod snapshots;
 
 use std::collections::BTreeSet;
 
-use crate::app::context::Context;
-use crate::app::epochs::lock_epochs;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::{opening, replicas, versions};
-use crate::base::error_kind::ErrorKind;
-use crate::base::ids::SnapshotId;
-use crate::base::role::Role;
+use context::Context;
+use context::epochs::lock_epochs;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::{opening, replicas, versions};
+use engine::base::error_kind::ErrorKind;
+use engine::base::ids::SnapshotId;
+use engine::base::role::Role;
+use engine::maintain::check::report::{CheckReport, Finding, Severity};
+use engine::maintain::repair::small::{repair_small, restore_slot};
+use engine::maintain::repair::{RepairReport, repair_index, set_aside};
+use engine::maintain::restart;
+use engine::maintain::sides::mend::Reach;
+use engine::repo::open::Repository;
+use engine::repo::remedy::Remedy;
+use engine::repo::validity::epoch_store::EpochError;
+use engine::store::key::Key;
+use engine::sys::process;
+use engine::text::{escape, format};
+
 use crate::cli::commands::check::{self, show::next_step};
 use crate::cli::commands::repair::snapshots::Damaged;
-use crate::maintain::check::report::{CheckReport, Finding, Severity};
-use crate::maintain::repair::small::{repair_small, restore_slot};
-use crate::maintain::repair::{RepairReport, repair_index, set_aside};
-use crate::maintain::restart;
-use crate::maintain::sides::mend::Reach;
-use crate::repo::open::Repository;
-use crate::repo::remedy::Remedy;
-use crate::repo::validity::epoch_store::EpochError;
-use crate::store::key::Key;
-use crate::sys::process;
-use crate::text::{escape, format};
 
 /// Repair all that can be repaired without loss, and name the next step
 ///

@@ -5,9 +5,9 @@ mod remove;
 pub mod status;
 mod sync;
 
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
-use crate::notifying::{self, Activity};
+use context::Context;
+use context::exit::CommandResult;
+use operations::notify::{self, Activity};
 
 /// Commands for replicas.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -116,7 +116,7 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
         // Track deep comparisons as a separate problem: replicas can be reachable yet hold differing copies.
         activity.matter = Some(format!("{}/copies", activity.name));
     }
-    notifying::reported(context, activity, |activity| match command {
+    notify::reported(context, activity, |activity| match command {
         Command::Sync(args) => sync::run(args, context, &mut activity.figures),
         Command::Heal => former::heal(context, &mut activity.figures),
         Command::Verify(_) => former::verify(context, is_deep),

@@ -4,15 +4,16 @@
 
 use std::path::PathBuf;
 
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
-use crate::app::guarding::TrustedArg;
+use config::values::parse_size;
+use context::Context;
+use context::exit::CommandResult;
+use context::guarding::TrustedArg;
+use operations::rescue::{self, Request};
+use operations::setup::take_over::take_over;
+use recovery::rescue::disks::mapping;
+
 use crate::cli::commands::drill::show::kept;
 use crate::cli::values::parse_secret;
-use crate::recovery::rescue::{self, Request};
-use crate::rescue::disks::mapping;
-use crate::settings::values::parse_size;
-use crate::setup::take_over::take_over;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -11,36 +11,36 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
+use config::values::SnapshotPath;
+use context::Context;
+use context::browsing::remember_met;
+use context::choosing::{self, FilterArgs};
+use context::exit::{CommandResult, Failure, Outcome};
+use context::{guarding, opening, replicas};
+use engine::base::budget::Budget;
+use engine::base::monitor::Silent;
+use engine::base::role::Role;
+use engine::browse::reading::Reading;
+use engine::repo::open::prefetch::Purpose;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::DIRECTORY;
+use engine::restore::execute::execute;
+use engine::restore::guard::trust::{Consent, Trust};
+use engine::restore::guard::{Guards, idle_excludes};
+use engine::restore::options::{Overwrite, OwnerMode, OwnerPolicy, RestoreOptions, Selection};
+use engine::restore::plan::owners::{Resolver, has_accounts};
+use engine::restore::plan::{announce_trees, plan};
+use engine::restore::repository::{RepositorySource, origin_of};
+use engine::sys::block::is_block_device;
+use engine::sys::process;
+use engine::text::escape;
+use machine::container::record;
+use operations::notify::{self, Activity};
+use recovery::rescue::whole::name_of;
 
-use crate::app::browsing::remember_met;
-use crate::app::choosing::{self, FilterArgs};
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::{guarding, opening, replicas};
-use crate::base::budget::Budget;
-use crate::base::monitor::Silent;
-use crate::base::role::Role;
-use crate::browse::reading::Reading;
 use crate::cli::values::{Words, one_of, parse_owner_map, parse_snapshot_path};
 use crate::cli::warm_up;
 use crate::cli::warm_up::ColdArgs;
-use crate::notifying::{self, Activity};
-use crate::repo::open::prefetch::Purpose;
-use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::attachment::DIRECTORY;
-use crate::rescue::whole::name_of;
-use crate::restore::execute::execute;
-use crate::restore::guard::trust::{Consent, Trust};
-use crate::restore::guard::{Guards, idle_excludes};
-use crate::restore::options::{Overwrite, OwnerMode, OwnerPolicy, RestoreOptions, Selection};
-use crate::restore::plan::owners::{Resolver, has_accounts};
-use crate::restore::plan::{announce_trees, plan};
-use crate::restore::repository::{RepositorySource, origin_of};
-use crate::settings::values::SnapshotPath;
-use crate::sys::block::is_block_device;
-use crate::sys::process;
-use crate::system::container::record;
-use crate::text::escape;
 
 /// Restore files
 ///
@@ -275,7 +275,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     if let Some(target) = args.target.as_ref().or(args.to_device.as_ref()) {
         activity.fact("target", target.display());
     }
-    notifying::reported(context, activity, |_| restore(args, context))
+    notify::reported(context, activity, |_| restore(args, context))
 }
 
 fn restore(args: &Args, context: &Context) -> CommandResult {

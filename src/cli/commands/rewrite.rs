@@ -1,28 +1,27 @@
 //! `lifeboat rewrite`: removes files from old snapshots, or changes their tags.
 
+use config::values::{parse_snapshot, parse_tag};
+use context::Context;
+use context::browsing::Opened;
+use context::choosing::{FilterArgs, select};
+use context::exit::{CommandResult, Failure, Outcome};
+use context::{opening, replicas};
+use engine::base::error_kind::ErrorKind;
+use engine::base::ids::SnapshotId;
+use engine::base::role::Role;
+use engine::base::time::Clock as _;
+use engine::remake;
+use engine::remake::error::RemakeError;
+use engine::remake::rewrite::{Changes, Removed, Rewriter};
+use engine::repo::census::protections;
+use engine::repo::open::Repository;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::choose::name::SnapshotName;
+use engine::repo::snapshot::choose::{SnapshotList, describe};
+use engine::store::client::Client;
+use engine::sys::clock::SystemClock;
+use engine::text::{escape, format};
 use serde::Serialize;
-
-use crate::app::browsing::Opened;
-use crate::app::choosing::{FilterArgs, select};
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::{opening, replicas};
-use crate::base::error_kind::ErrorKind;
-use crate::base::ids::SnapshotId;
-use crate::base::role::Role;
-use crate::base::time::Clock as _;
-use crate::remake;
-use crate::remake::error::RemakeError;
-use crate::remake::rewrite::{Changes, Removed, Rewriter};
-use crate::repo::census::protections;
-use crate::repo::open::Repository;
-use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::choose::name::SnapshotName;
-use crate::repo::snapshot::choose::{SnapshotList, describe};
-use crate::settings::values::{parse_snapshot, parse_tag};
-use crate::store::client::Client;
-use crate::sys::clock::SystemClock;
-use crate::text::{escape, format};
 
 /// Maximum number of removed paths printed per snapshot.
 const SHOWN: usize = 10;

@@ -13,8 +13,8 @@ mod resume;
 mod status;
 pub mod view;
 
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
+use context::Context;
+use context::exit::CommandResult;
 
 /// Commands for runbooks.
 #[derive(Clone, Debug, clap::Subcommand)]

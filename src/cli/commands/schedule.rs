@@ -2,14 +2,14 @@
 
 use std::path::PathBuf;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
-use crate::schedule::files::Scheduler;
-use crate::text::table::{Shrink, Table};
-use crate::timers::place::Place;
-use crate::timers::start::run_task;
-use crate::timers::tasks::tasks;
-use crate::timers::{Request, chosen, install};
+use context::Context;
+use context::exit::{CommandResult, Outcome};
+use engine::text::table::{Shrink, Table};
+use operations::schedule::place::Place;
+use operations::schedule::start::run_task;
+use operations::schedule::tasks::tasks;
+use operations::schedule::{Request, chosen, install};
+use support::schedule::files::Scheduler;
 
 /// Commands for scheduled runs.
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -5,15 +5,16 @@ use std::io::{self, BufReader};
 use std::os::fd::{AsFd as _, BorrowedFd};
 use std::path::PathBuf;
 
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
+use config::values::{parse_host, parse_size};
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::repo::keys::rights;
+use engine::store::serve::access::Access;
+use engine::store::serve::quota::Quota;
+use engine::store::serve::server::Service;
+
 use crate::cli::values::{Words, one_of};
-use crate::repo::keys::rights;
-use crate::settings::values::{parse_host, parse_size};
-use crate::store::serve::access::Access;
-use crate::store::serve::quota::Quota;
-use crate::store::serve::server::Service;
 
 const RIGHTS: &Words<Option<Role>> = &[
     ("writer", Some(Role::Writer), "Adds this host's snapshots; cannot delete, replace or hide anything"),

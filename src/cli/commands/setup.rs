@@ -2,15 +2,15 @@
 
 use std::path::PathBuf;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
-use crate::base::error_kind::ErrorKind;
-use crate::kit::key::KeyArgs;
-use crate::settings::excludes::ExcludeArgs;
-use crate::settings::retention::RetentionSettings;
-use crate::settings::values::parse_duration;
-use crate::setup::{Request, SetUp, person, set_up};
-use crate::sys::terminal;
+use config::excludes::ExcludeArgs;
+use config::retention::RetentionSettings;
+use config::values::parse_duration;
+use context::Context;
+use context::exit::{CommandResult, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::sys::terminal;
+use operations::kit::key::KeyArgs;
+use operations::setup::{Request, SetUp, person, set_up};
 
 /// Set this machine up: key, repository, configuration, schedule, kit, a first backup and restore
 ///

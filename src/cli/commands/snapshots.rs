@@ -2,24 +2,25 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use crate::app::choosing::{self, FilterArgs};
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
-use crate::app::{opening, replicas};
-use crate::base::role::Role;
-use crate::base::time::Timestamp;
+use config::values::parse_snapshot;
+use context::Context;
+use context::choosing::{self, FilterArgs};
+use context::exit::{CommandResult, Outcome};
+use context::{opening, replicas};
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::repo::snapshot::choose::name::SnapshotName;
+use engine::repo::snapshot::choose::{host_of, series};
+use engine::repo::snapshot::{Snapshot, Suspicion, mass_change};
+use engine::text::table::{Shrink, Table};
+use engine::text::{escape, format};
+use recovery::drill::due::last;
+use recovery::drill::record::Drill;
+use recovery::drill::saved;
+use recovery::rescue::record::{Rehearsal, Verdict};
+use recovery::rescue::whole::{fingerprint, name_of};
+
 use crate::cli::commands::drill::show::due_now;
-use crate::drill::due::last;
-use crate::drill::record::Drill;
-use crate::drill::saved;
-use crate::repo::snapshot::choose::name::SnapshotName;
-use crate::repo::snapshot::choose::{host_of, series};
-use crate::repo::snapshot::{Snapshot, Suspicion, mass_change};
-use crate::rescue::record::{Rehearsal, Verdict};
-use crate::rescue::whole::{fingerprint, name_of};
-use crate::settings::values::parse_snapshot;
-use crate::text::table::{Shrink, Table};
-use crate::text::{escape, format};
 
 /// List snapshots
 ///

@@ -1,14 +1,14 @@
 //! `lifeboat stats`: shows sizes and deduplication savings.
-use crate::app::browsing::{self, Opened};
-use crate::app::choosing::{FilterArgs, path_of};
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
-use crate::base::role::Role;
-use crate::browse::stats;
-use crate::repo::snapshot::choose::name::SnapshotName;
-use crate::settings::values::parse_snapshot;
-use crate::text::format;
-use crate::text::table::Table;
+use config::values::parse_snapshot;
+use context::Context;
+use context::browsing::{self, Opened};
+use context::choosing::{FilterArgs, path_of};
+use context::exit::CommandResult;
+use engine::base::role::Role;
+use engine::browse::stats;
+use engine::repo::snapshot::choose::name::SnapshotName;
+use engine::text::format;
+use engine::text::table::Table;
 
 /// Show size and savings
 ///

@@ -1,12 +1,12 @@
 //! `lifeboat status`: shows the health of all backups, and a command to fix each problem.
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
-use crate::health::picture::Health;
-use crate::health::{overview, page, screen};
-use crate::oversight::{health, inventory};
-use crate::timers;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use monitoring::health::picture::Health;
+use monitoring::health::{overview, page, screen};
+use operations::schedule;
+use operations::status::{health, inventory};
 
 /// Show whether everything is backed up, checked and drilled as it should be
 ///
@@ -39,17 +39,17 @@ pub struct Args {
 /// The health that `status` and the monitors report, including installed tasks that will not start.
 pub fn picture(context: &Context) -> Result<Health, Failure> {
     let mut health = health::picture(context, false)?;
-    timers::refresh(&mut health.problems, context);
+    schedule::refresh(&mut health.problems, context);
     Ok(health)
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let silent = if args.refresh { health::refresh(context)? } else { None };
     let mut health = picture(context)?;
-    health.problems.extend(timers::uninstalled(context));
+    health.problems.extend(schedule::uninstalled(context));
     health.problems.extend(inventory::news(context, !context.output.json && !args.html));
     health::warn_if_unheard(context, &health);
-    health.not_checked.extend(timers::not_checked(context));
+    health.not_checked.extend(schedule::not_checked(context));
     for check in health.not_checked.iter().filter(|_| !context.output.json) {
         context.output.warning(&check.to_string());
     }

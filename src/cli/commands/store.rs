@@ -5,14 +5,15 @@ mod lifecycle;
 mod policy;
 mod probe;
 
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
-use crate::base::role::Role;
+use config::values::parse_host;
+use context::Context;
+use context::exit::CommandResult;
+use engine::base::role::Role;
+use engine::store::s3::maker::Maker;
+
 use crate::cli::commands::key::ROLES;
 use crate::cli::values::Words;
 use crate::cli::values::one_of;
-use crate::settings::values::parse_host;
-use crate::store::s3::maker::Maker;
 
 const SERVERS: &Words<Maker> = &[
     ("amazon", Maker::Amazon, "A policy for an IAM user or role"),

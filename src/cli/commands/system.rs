@@ -4,16 +4,16 @@ pub mod capture;
 
 use clap::ValueEnum;
 use clap::builder::{OsStringValueParser, TypedValueParser};
+use context::Context;
+use context::choosing::FilterArgs;
+use context::exit::CommandResult;
+use context::system_state::{self, StateName, parse_state};
+use engine::text::report::Report;
 use serde_json::{Map, Value};
 
-use crate::app::choosing::FilterArgs;
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
-use crate::app::system_state::{self, StateName, parse_state};
 use crate::cli::commands::system::capture::{CaptureArgs, DiffArgs};
 use crate::cli::system_report;
 use crate::cli::system_report::Section;
-use crate::text::report::Report;
 
 /// Commands for the state of machines.
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -1,21 +1,20 @@
 //! `lifeboat undelete`: brings forgotten snapshots back.
 
+use context::Context;
+use context::epochs::lock_epochs;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::{opening, replicas};
+use engine::base::error_kind::ErrorKind;
+use engine::base::ids::SnapshotId;
+use engine::base::role::Role;
+use engine::repo::keys::revoke;
+use engine::repo::snapshot::{Snapshot, listing};
+use engine::repo::validity::forget::{DecisionKind, decide};
+use engine::repo::validity::visible::{Return, Visibility};
+use engine::sys::process;
+use engine::text::format;
+use engine::text::table::Table;
 use serde::Serialize;
-
-use crate::app::context::Context;
-use crate::app::epochs::lock_epochs;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::{opening, replicas};
-use crate::base::error_kind::ErrorKind;
-use crate::base::ids::SnapshotId;
-use crate::base::role::Role;
-use crate::repo::keys::revoke;
-use crate::repo::snapshot::{Snapshot, listing};
-use crate::repo::validity::forget::{DecisionKind, decide};
-use crate::repo::validity::visible::{Return, Visibility};
-use crate::sys::process;
-use crate::text::format;
-use crate::text::table::Table;
 
 /// Bring forgotten snapshots back
 ///

@@ -1,7 +1,7 @@
 //! `lifeboat version`: prints the version, and the repository formats that it reads.
 
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
+use context::Context;
+use context::exit::CommandResult;
 
 /// Print the version and the formats it reads
 ///

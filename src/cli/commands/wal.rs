@@ -5,8 +5,8 @@ mod list;
 mod push;
 mod setup;
 
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
+use context::Context;
+use context::exit::CommandResult;
 
 /// Commands for PostgreSQL's write-ahead log.
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -3,23 +3,22 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use config::values::parse_duration;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::base::time::Timestamp;
+use engine::sys::service::Service;
+use engine::text::escape;
+use monitoring::health::digest::digest;
+use monitoring::health::picture::{Goal, Problem};
+use monitoring::health::screen;
+use monitoring::notify::event::Outcome as EventOutcome;
+use operations::notify::{self, Notifications};
+use operations::schedule;
+use operations::status::alarms::Channels;
+use operations::status::health;
 use serde::Serialize;
-
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
-use crate::base::time::Timestamp;
-use crate::health::digest::digest;
-use crate::health::picture::{Goal, Problem};
-use crate::health::screen;
-use crate::notify::event::Outcome as EventOutcome;
-use crate::notifying::{self, Notifications};
-use crate::oversight::alarms::Channels;
-use crate::oversight::health;
-use crate::settings::values::parse_duration;
-use crate::sys::service::Service;
-use crate::text::escape;
-use crate::timers;
 
 /// How often a watch that keeps running queries the repositories.
 const VISIT_EVERY: Duration = Duration::from_secs(900);
@@ -156,7 +155,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
 
 /// Checks the objectives once, raises alarms for missed ones, and delivers messages.
 fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result<Document, Failure> {
-    let (notifier, schedule) = (notifications.notifier()?, timers::watch(context));
+    let (notifier, schedule) = (notifications.notifier()?, schedule::watch(context));
     let (now, channels) = (notifier.now(), Channels::open(context, notifications)?);
     let mut health = health::picture(context, true)?;
     let is_late = |goal: &&Goal| goal.kind == "backup" && goal.is_alarming(now);
@@ -170,7 +169,7 @@ fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result
     notifier.send_digest(&health.host, |open| digest(&health, open))?;
     let budget = notifications.directory.wait.max(Duration::from_secs(30));
     let done = notifier.run(budget)?;
-    notifying::warn(context, &done);
+    notify::warn(context, &done);
     Ok(Document {
         schema: "lifeboat.watch/1",
         alarms: goals.iter().filter(|goal| goal.is_alarming(now)).count() + usize::from(schedule.is_some()),

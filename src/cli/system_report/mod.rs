@@ -2,15 +2,14 @@
 //!
 //! It contains no secrets: a password is `set` or `locked`, and a variable is only its name.
 
-mod machine;
+mod host;
 mod storage;
 mod work;
 
 use clap::ValueEnum;
-
-use crate::system::model::{Outcome, SystemState};
-use crate::text::format;
-use crate::text::report::{Body, Report};
+use engine::text::format;
+use engine::text::report::{Body, Report};
+use machine::model::{Outcome, SystemState};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum Section {
@@ -72,15 +71,15 @@ pub fn report(state: &SystemState, title: String, sections: &[Section]) -> Repor
     report.more(Body::Pairs(about));
     let wants = |section: Section| sections.is_empty() || sections.contains(&section);
     let writers: [(Section, Writer); 12] = [
-        (Section::Host, machine::host),
-        (Section::Boot, machine::boot),
+        (Section::Host, host::host),
+        (Section::Boot, host::boot),
         (Section::Storage, storage::storage),
-        (Section::Network, machine::network),
+        (Section::Network, host::network),
         (Section::Packages, work::packages),
         (Section::Services, work::services),
         (Section::Schedules, work::schedules),
         (Section::Accounts, work::accounts),
-        (Section::Settings, machine::settings),
+        (Section::Settings, host::settings),
         (Section::Containers, work::containers),
         (Section::Collectors, collectors),
         // A list of hundreds of files is only useful on request.

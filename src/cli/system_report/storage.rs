@@ -1,11 +1,12 @@
 //! The report on disks and their contents, as a tree.
 
+use engine::text::format;
+use engine::text::report::{Body, Report};
+use machine::model::SystemState;
+use machine::model::storage::content::{Content, FileSystem};
+use machine::model::storage::{Device, DeviceKind, Storage};
+
 use crate::cli::system_report::{row, rows};
-use crate::system::model::SystemState;
-use crate::system::model::storage::content::{Content, FileSystem};
-use crate::system::model::storage::{Device, DeviceKind, Storage};
-use crate::text::format;
-use crate::text::report::{Body, Report};
 
 /// Maximum depth of the tree; no real device stack is deeper.
 const DEPTH_MAX: usize = 16;

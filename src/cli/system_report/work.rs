@@ -1,10 +1,11 @@
 //! Reports on packages, services, schedules, accounts and containers.
 
+use engine::text::report::Report;
+use machine::model::SystemState;
+use machine::model::accounts::Password;
+use machine::model::packages::{PackageManager, PackageStatus};
+
 use crate::cli::system_report::{Shown, on_or_off, pairs, row, rows};
-use crate::system::model::SystemState;
-use crate::system::model::accounts::Password;
-use crate::system::model::packages::{PackageManager, PackageStatus};
-use crate::text::report::Report;
 
 pub fn packages(state: &SystemState, report: &mut Report) {
     let packages = &state.packages;

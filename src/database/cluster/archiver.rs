@@ -8,15 +8,15 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use engine::repo::snapshot::attachment::ContributeError;
+use engine::store::directory_of;
+use engine::sys::file::absolute;
 use serde::Deserialize;
 
-use crate::database::client::Source;
-use crate::database::cluster::configuration::{lines, setting};
-use crate::database::manifest::layout::Layout;
-use crate::database::postgres::psql;
-use crate::repo::snapshot::attachment::ContributeError;
-use crate::store::directory_of;
-use crate::sys::file::absolute;
+use crate::client::Source;
+use crate::cluster::configuration::{lines, setting};
+use crate::manifest::layout::Layout;
+use crate::postgres::psql;
 
 /// The directory in the data directory, and the command that the server runs from the data directory.
 pub const DIRECTORY: &str = "lifeboat";

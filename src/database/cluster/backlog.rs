@@ -5,9 +5,9 @@
 use std::fs;
 use std::path::Path;
 
-use crate::repo::wal::base::Span;
-use crate::repo::wal::local::waiting;
-use crate::repo::wal::name::{File, segment_name};
+use engine::repo::wal::base::Span;
+use engine::repo::wal::local::waiting;
+use engine::repo::wal::name::{File, segment_name};
 
 /// The name and size of the last segment that was given up.
 const RECORD: &str = "lifeboat-dropped";

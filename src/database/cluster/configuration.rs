@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::database::manifest::layout::{ConfigurationPaths, joined};
+use crate::manifest::layout::{ConfigurationPaths, joined};
 
 /// The server's own limit on includes within includes.
 const DEPTH_MAX: usize = 10;

@@ -1,12 +1,13 @@
 //! PostgreSQL's base backups as an engine.
 
-use crate::database::client::Source;
-use crate::database::driver::{Daemon, Driver, Facts, Query};
-use crate::database::postgres::daemon::Postmaster;
-use crate::database::postgres::driver::Postgres;
-use crate::database::restore::{Restore, RestoreError};
-use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use crate::system::action::{Action, CommandLine};
+use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use machine::action::{Action, CommandLine};
+
+use crate::client::Source;
+use crate::driver::{Daemon, Driver, Facts, Query};
+use crate::postgres::daemon::Postmaster;
+use crate::postgres::driver::Postgres;
+use crate::restore::{Restore, RestoreError};
 
 pub struct Cluster;
 

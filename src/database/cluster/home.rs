@@ -6,14 +6,15 @@
 use std::io::Read;
 use std::path::PathBuf;
 
-use crate::database::client::Source;
-use crate::database::cluster::archiver::DIRECTORY;
-use crate::repo::snapshot::attachment::ContributeError;
-use crate::sys::command::{Input, Invocation};
-use crate::sys::owner::Owner;
-use crate::sys::process;
-use crate::system::container::inside::Inside;
-use crate::system::script::script;
+use engine::repo::snapshot::attachment::ContributeError;
+use engine::sys::command::{Input, Invocation};
+use engine::sys::owner::Owner;
+use engine::sys::process;
+use machine::container::inside::Inside;
+use machine::script;
+
+use crate::client::Source;
+use crate::cluster::archiver::DIRECTORY;
 
 /// The files that are being tried, and those that they have replaced. Base backups leave both out.
 pub const NEW: &str = "pgsql_tmp.lifeboat-new";

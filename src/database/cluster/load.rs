@@ -1,11 +1,12 @@
 //! The action that restores a base backup of PostgreSQL, and replays the log on it if that is asked for.
 
-use crate::database::cluster::{PLACE, TAR};
-use crate::database::restore::{Restore, RestoreError, wrong};
-use crate::repo::wal::base::has_window;
-use crate::repo::wal::locate::Stop;
-use crate::system::action::recovery::{Occupant, Purpose, Recovery, Replay};
-use crate::system::action::{Action, Operation};
+use engine::repo::wal::base::has_window;
+use engine::repo::wal::locate::Stop;
+use machine::action::recovery::{Occupant, Purpose, Recovery, Replay};
+use machine::action::{Action, Operation};
+
+use crate::cluster::{PLACE, TAR};
+use crate::restore::{Restore, RestoreError, wrong};
 
 impl Restore<'_> {
     pub fn base(&self) -> Result<Vec<Action>, RestoreError> {

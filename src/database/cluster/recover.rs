@@ -17,24 +17,23 @@ mod swap;
 
 use std::path::PathBuf;
 
+use engine::browse::reading::Reading;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::repo::wal::base::known_fault;
+use engine::restore::guard::Guards;
+use engine::sys::command::Invocation;
+use machine::action::CommandLine;
+use machine::action::recovery::Recovery;
 use serde::Serialize;
 
-use crate::browse::reading::Reading;
-use crate::database::cluster::recover::fetch::Fetched;
-use crate::database::cluster::recover::former::Former;
-use crate::database::cluster::recover::replay::Replayed;
-use crate::database::cluster::recover::server::Server;
-use crate::database::cluster::recover::settings::Settled;
-use crate::database::cluster::recover::site::Site;
-use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::wal::base::known_fault;
-use crate::restore::guard::Guards;
-use crate::sys::command::Invocation;
-use crate::system::action::CommandLine;
-use crate::system::action::recovery::Recovery;
-
-use crate::database::error::LoadError;
+use crate::cluster::recover::fetch::Fetched;
+use crate::cluster::recover::former::Former;
+use crate::cluster::recover::replay::Replayed;
+use crate::cluster::recover::server::Server;
+use crate::cluster::recover::settings::Settled;
+use crate::cluster::recover::site::Site;
+use crate::error::LoadError;
 
 /// Where a recovery takes its files from, and how it runs programs.
 pub struct Supply<'a> {

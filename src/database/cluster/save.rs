@@ -13,23 +13,23 @@ mod tar;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use engine::repo::wal::base;
+use engine::repo::wal::name::Lsn;
+use engine::sys::file::read_bounded;
+use engine::sys::meta::owners::Owners;
+use engine::sys::owner::Owner;
 use zeroize::Zeroizing;
 
-use crate::database::caveats;
-use crate::database::client::{Source, fault, file};
-use crate::database::cluster::CONFIGURATION;
-use crate::database::cluster::configuration::{Configuration, Reader};
-use crate::database::cluster::save::facts::Facts;
-use crate::database::manifest::layout::{Layout, joined};
-use crate::database::manifest::{Database, Manifest};
-use crate::database::postgres::psql;
-use crate::database::postgres::session::{Session, literal};
-use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use crate::repo::wal::base;
-use crate::repo::wal::name::Lsn;
-use crate::sys::file::read_bounded;
-use crate::sys::meta::owners::Owners;
-use crate::sys::owner::Owner;
+use crate::caveats;
+use crate::client::{Source, fault, file};
+use crate::cluster::CONFIGURATION;
+use crate::cluster::configuration::{Configuration, Reader};
+use crate::cluster::save::facts::Facts;
+use crate::manifest::layout::{Layout, joined};
+use crate::manifest::{Database, Manifest};
+use crate::postgres::psql;
+use crate::postgres::session::{Session, literal};
 
 const PID_FILE_MAX_BYTES: u64 = 64 << 10;
 
@@ -55,7 +55,7 @@ struct Saving<'a> {
 }
 
 impl Source {
-    pub(in crate::database) fn dump_cluster(
+    pub(crate) fn dump_cluster(
         &self,
         into: &mut Attachment,
         sink: &mut dyn Sink,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::database::manifest::Database;
+use crate::manifest::Database;
 
 fn attachment(engine: &str, files: &[(&str, &str, &str)], details: &[(&str, &str)]) -> Attachment {
     let file = |(path, role, subject): &(&str, &str, &str)| AttachedFile {

@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 
+use engine::sys::owner::Owner;
+use machine::container::inside::Found;
 use serde::{Deserialize, Serialize};
-
-use crate::sys::owner::Owner;
-use crate::system::container::inside::Found;
 
 /// The directories of a base backup that hold the data directory and the tablespaces.
 pub const DATA: &str = "data";

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use crate::database::mysql::quoted;
-use crate::database::mysql::rights::is_like;
+use crate::mysql::quoted;
+use crate::mysql::rights::is_like;
 
 /// A user with its host, or a role of MariaDB, whose host is empty.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

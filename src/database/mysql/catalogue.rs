@@ -1,6 +1,6 @@
 //! Parts of the queries by which a load finds things in the server's catalogue.
 
-use crate::database::mysql::literal;
+use crate::mysql::literal;
 
 /// A condition that `column` is `name`. The catalogue compares without case and accents, and would take
 /// `Shop` for `shop` even where both exist.

@@ -2,12 +2,13 @@
 
 use std::io::{self, BufRead as _, BufReader, Read};
 
-use crate::base::error_kind::chain;
-use crate::base::monitor::Interrupt;
-use crate::database::mysql::session::{self, Session};
-use crate::sys::command::{Input, Invocation};
-use crate::sys::dialogue::Dialogue;
-use crate::sys::process::cpus;
+use engine::base::error_kind::chain;
+use engine::base::monitor::Interrupt;
+use engine::sys::command::{Input, Invocation};
+use engine::sys::dialogue::Dialogue;
+use engine::sys::process::cpus;
+
+use crate::mysql::session::{self, Session};
 
 /// The first line of every load. It lifts rules that the data may be older than, and settings that would
 /// change it. Not every server has each setting or allows it, so errors in this line are ignored.

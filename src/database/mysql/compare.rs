@@ -11,18 +11,19 @@ use std::io::{self, BufRead};
 use std::thread;
 
 use crossbeam_channel::{Sender, unbounded};
+use machine::action::contents::{Comparison, Contents, Sum};
+use machine::action::task::{Cause, DIFFERS};
+use machine::action::through::{Scope, Staging};
 
-use crate::database::mysql::clients::Clients;
-use crate::database::mysql::literal;
-use crate::database::mysql::script::{EXACT, HISTORY, Insert, Piece, Script, value};
-use crate::database::mysql::session::selection;
-use crate::database::mysql::staging::LOADED;
-use crate::database::mysql::table::{Column, Kind, Table};
-use crate::database::mysql::tables::sequence_value;
-use crate::database::spec::is_temporary;
-use crate::system::action::contents::{Comparison, Contents, Sum};
-use crate::system::action::task::{Cause, DIFFERS};
-use crate::system::action::through::{Scope, Staging};
+use crate::mysql::clients::Clients;
+use crate::mysql::literal;
+use crate::mysql::script::{EXACT, HISTORY, Insert, Piece, Script, value};
+use crate::mysql::session::selection;
+use crate::mysql::staging::LOADED;
+use crate::mysql::staging::StagedNames as _;
+use crate::mysql::table::{Column, Kind, Table};
+use crate::mysql::tables::sequence_value;
+use crate::spec::is_temporary;
 
 /// The marker's comment if the load had no errors, but its result differs from the dump.
 const REJECTED: &str = "rejected";

@@ -3,14 +3,15 @@
 use std::fs;
 use std::path::Path;
 
-use crate::database::driver::{Daemon, Revival, Usual};
-use crate::database::restore::Restore;
-use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::snapshot::engine::Engine;
-use crate::sys::command::{Input, Invocation};
-use crate::system::action::CommandLine;
-use crate::system::programs::find_program;
-use crate::system::script::script;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::repo::snapshot::engine::Engine;
+use engine::sys::command::{Input, Invocation};
+use machine::action::CommandLine;
+use machine::programs::find_program;
+use machine::script;
+
+use crate::driver::{Daemon, Revival, Usual};
+use crate::restore::Restore;
 
 /// Directories in the data directory of a new MariaDB.
 const MARIADB_OWN: [&str; 4] = ["mysql", "performance_schema", "sys", "lost+found"];

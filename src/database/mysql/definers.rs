@@ -2,10 +2,11 @@
 
 use std::io;
 
-use crate::database::mysql::catalogue::is;
-use crate::database::mysql::clients::{Clients, MARK, code};
-use crate::database::mysql::quoted;
-use crate::system::action::through::Scope;
+use machine::action::through::Scope;
+
+use crate::mysql::catalogue::is;
+use crate::mysql::clients::{Clients, MARK, code};
+use crate::mysql::quoted;
 
 /// How the server refuses a definer.
 pub const REFUSED: &str = "ERROR 1227 ";

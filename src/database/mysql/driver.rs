@@ -1,13 +1,14 @@
 //! MySQL and MariaDB as engines.
 
-use crate::database::client::Source;
-use crate::database::driver::{Ability, Daemon, Driver, Facts, Greeting, Query};
-use crate::database::mysql::MYSQL_TABLES;
-use crate::database::mysql::daemon::Mysql;
-use crate::database::restore::{Restore, RestoreError};
-use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use crate::repo::snapshot::engine::Engine;
-use crate::system::action::{Action, CommandLine};
+use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use engine::repo::snapshot::engine::Engine;
+use machine::action::{Action, CommandLine};
+
+use crate::client::Source;
+use crate::driver::{Ability, Daemon, Driver, Facts, Greeting, Query};
+use crate::mysql::MYSQL_TABLES;
+use crate::mysql::daemon::Mysql;
+use crate::restore::{Restore, RestoreError};
 
 impl Driver for Mysql {
     fn dump(

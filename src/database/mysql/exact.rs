@@ -7,10 +7,10 @@
 
 use std::io::{self, Read};
 
-use crate::database::mysql::script::{EXACT, HISTORY, Piece, Script, push_hex, push_string};
-use crate::database::mysql::session::{Session, selection};
-use crate::database::mysql::table::{Column, Kind, Table, quoted};
-use crate::database::produced::Produced;
+use crate::mysql::script::{EXACT, HISTORY, Piece, Script, push_hex, push_string};
+use crate::mysql::session::{Session, selection};
+use crate::mysql::table::{Column, Kind, Table, quoted};
+use crate::produced::Produced;
 
 /// A statement is ended once it has this size.
 const STATEMENT_BYTES: usize = 512 << 10;

@@ -9,13 +9,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 use crossbeam_channel::{Receiver, Sender, bounded, select};
+use machine::action::through::Staging;
 
-use crate::database::mysql::clients::{Clients, MARK};
-use crate::database::mysql::staging::LOADED;
-use crate::database::mysql::tables::{Load, Taker};
-use crate::database::mysql::{literal, quoted};
-use crate::database::produced::Produced;
-use crate::system::action::through::Staging;
+use crate::mysql::clients::{Clients, MARK};
+use crate::mysql::staging::LOADED;
+use crate::mysql::staging::StagedNames as _;
+use crate::mysql::tables::{Load, Taker};
+use crate::mysql::{literal, quoted};
+use crate::produced::Produced;
 
 /// They must fit into the marker's comment.
 const ERRORS_MAX: usize = 8;

@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use crate::database::mysql::clients::{Clients, code};
-use crate::database::mysql::rights::place_of;
-use crate::database::mysql::users::without_logins;
+use crate::mysql::clients::{Clients, code};
+use crate::mysql::rights::place_of;
+use crate::mysql::users::without_logins;
 
 /// The dump may have grants on what was dropped, or is not being restored. Existing foreign servers are kept.
 const HARMLESS: [&str; 4] = ["1049", "1146", "1305", "1476"];

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::database::caveats;
-use crate::database::client::Source;
-use crate::database::mysql::schema::Schema;
-use crate::database::mysql::split::Contents;
-use crate::database::mysql::table::{is_indirect, quoted};
-use crate::database::mysql::{client_of, fields, literal};
-use crate::database::spec::is_temporary;
-use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+
+use crate::caveats;
+use crate::client::Source;
+use crate::mysql::schema::Schema;
+use crate::mysql::split::Contents;
+use crate::mysql::table::{is_indirect, quoted};
+use crate::mysql::{client_of, fields, literal};
+use crate::spec::is_temporary;
 
 /// Time limit for opening every table, which waits for locks as the dump itself would.
 const PROBE_LIMIT: Duration = Duration::from_secs(6 * 3600);

@@ -15,19 +15,21 @@
 mod place;
 mod users;
 
-use crate::database::mysql::catalogue::{identifier, is};
-use crate::database::mysql::hazards::omitted_tables;
-use crate::database::mysql::rights::is_unseen;
-use crate::database::mysql::staging::{LOADED, PLACED, TEMPORARY};
-use crate::database::mysql::{literal, quoted};
-use crate::database::restore::{Restore, RestoreError, Stages};
-use crate::repo::snapshot::attachment::AttachedFile;
-use crate::repo::snapshot::engine::Engine;
-use crate::system::action::task::{Cause, STATUSES, Task};
-use crate::system::action::through::Scope;
-use crate::system::action::through::{Staging, Through, Trial};
-use crate::system::action::{Action, Check, CommandLine, OtherWay, Stdin};
-use crate::system::script::script;
+use engine::repo::snapshot::attachment::AttachedFile;
+use engine::repo::snapshot::engine::Engine;
+use machine::action::task::{Cause, STATUSES, Task};
+use machine::action::through::Scope;
+use machine::action::through::{Staging, Through, Trial};
+use machine::action::{Action, Check, CommandLine, OtherWay, Stdin};
+use machine::script;
+
+use crate::mysql::catalogue::{identifier, is};
+use crate::mysql::hazards::omitted_tables;
+use crate::mysql::rights::is_unseen;
+use crate::mysql::staging::StagedNames as _;
+use crate::mysql::staging::{LOADED, PLACED, TEMPORARY};
+use crate::mysql::{literal, quoted};
+use crate::restore::{Restore, RestoreError, Stages};
 
 /// Runs the statements that a query returns. They are sent as one batch, so the server executes them all even
 /// if the client dies.

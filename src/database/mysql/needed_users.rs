@@ -7,12 +7,13 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use crate::base::hex;
-use crate::crypto::derive::random_bytes;
-use crate::database::mysql::account::{Account, Grant};
-use crate::database::mysql::clients::Clients;
-use crate::database::mysql::{granting, quoted};
-use crate::system::action::through::{Origin, Scope};
+use engine::base::hex;
+use engine::crypto::derive::random_bytes;
+use machine::action::through::{Origin, Scope};
+
+use crate::mysql::account::{Account, Grant};
+use crate::mysql::clients::Clients;
+use crate::mysql::{granting, quoted};
 
 /// The detail of a dump with the answer to [`server_id_query`].
 pub const SERVER_ID: &str = "server_id";

@@ -6,9 +6,11 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use crate::database::mysql::script::corrected;
-use crate::database::mysql::table::{identifier, quoted};
-use crate::system::action::through::{Scope, Staging};
+use machine::action::through::{Scope, Staging};
+
+use crate::mysql::script::corrected;
+use crate::mysql::staging::StagedNames as _;
+use crate::mysql::table::{identifier, quoted};
 
 const KINDS: [&str; 6] = ["TRIGGER", "EVENT", "PROCEDURE", "FUNCTION", "PACKAGE", "VIEW"];
 /// The words after which a qualified name is that of a table or program, not of a column.

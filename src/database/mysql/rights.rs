@@ -3,11 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::database::caveats;
-use crate::database::client::Source;
-use crate::database::mysql::schema::Schema;
-use crate::database::mysql::{client_of, fields, literal, quoted};
-use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+
+use crate::caveats;
+use crate::client::Source;
+use crate::mysql::schema::Schema;
+use crate::mysql::{client_of, fields, literal, quoted};
 
 /// Without one of these global privileges, a user sees only the databases it has privileges on.
 const SEE_DATABASES: [&str; 10] = [

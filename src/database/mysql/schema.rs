@@ -1,8 +1,9 @@
 //! Lists the databases of a MySQL or MariaDB server, and finds objects that cannot be dumped.
 
-use crate::database::client::Source;
-use crate::database::mysql::{literal, quoted};
-use crate::repo::snapshot::attachment::{ContributeError, Sink};
+use engine::repo::snapshot::attachment::{ContributeError, Sink};
+
+use crate::client::Source;
+use crate::mysql::{literal, quoted};
 
 /// The server's own databases, which are never dumped.
 const OWN: [&str; 4] = ["information_schema", "mysql", "performance_schema", "sys"];

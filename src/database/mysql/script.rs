@@ -8,7 +8,7 @@ use std::io::{self, BufRead};
 
 use memchr::{memchr, memchr2};
 
-use crate::database::mysql::table::{Column, Table, blanked, identifier};
+use crate::mysql::table::{Column, Table, blanked, identifier};
 
 /// The line in a dump's head which says that its values are the stored bytes, not converted to UTF-8.
 pub const EXACT: &str = "-- Lifeboat wrote the rows of this dump as they are stored.\n";

@@ -6,11 +6,11 @@
 use std::borrow::Cow;
 use std::io::{self, BufRead as _, BufReader};
 
+use engine::sys::dialogue::Dialogue;
 use memchr::memchr_iter;
 
-use crate::database::mysql::script::unescaped;
-use crate::database::mysql::table::{Column, Kind, quoted};
-use crate::sys::dialogue::Dialogue;
+use crate::mysql::script::unescaped;
+use crate::mysql::table::{Column, Kind, quoted};
 
 /// The options that a client needs for a session, after those for printing plain rows.
 pub const OPTIONS: [&str; 6] =

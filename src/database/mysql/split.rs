@@ -11,8 +11,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead as _, BufReader, Read};
 
-use crate::database::mysql::script::{HISTORY, corrected, definition};
-use crate::database::mysql::table::{Table, identifier, quoted};
+use crate::mysql::script::{HISTORY, corrected, definition};
+use crate::mysql::table::{Table, identifier, quoted};
 
 /// Maximum bytes of a line held in memory. A single row can be a gigabyte long.
 const PIECE_MAX_BYTES: u64 = 1 << 20;

@@ -1,9 +1,10 @@
 //! The names that tables and their constraints have while they wait beside the live ones.
 
-use crate::base::hex;
-use crate::database::mysql::literal;
-use crate::database::mysql::table::{blanked, identifier, quoted};
-use crate::system::action::through::Staging;
+use engine::base::hex;
+use machine::action::through::Staging;
+
+use crate::mysql::literal;
+use crate::mysql::table::{blanked, identifier, quoted};
 
 /// The marker table. It exists once all of a dump has been read, and its comment has the errors of the load.
 pub const LOADED: &str = "lifeboat_loaded";
@@ -38,29 +39,48 @@ impl Renaming {
     }
 }
 
-impl Staging {
-    pub fn database(&self) -> &str {
+/// The names in SQL of what a load stages.
+pub trait StagedNames {
+    fn database(&self) -> &str;
+
+    fn name_of(&self, name: &str) -> String;
+
+    /// The same with the database, as SQL.
+    fn path_of(&self, name: &str) -> String;
+
+    /// `statement` with the temporary name in place of its first quoted one; `None` if it has none.
+    fn renamed(&self, statement: &[u8]) -> Option<Vec<u8>>;
+
+    /// The `definition` of `table` with other names for its foreign keys, which are unique in a database. So are MySQL's checks.
+    fn with_constraints(
+        &self,
+        table: &str,
+        definition: &[u8],
+        is_mariadb: bool,
+        later: &mut Vec<Renaming>,
+    ) -> Vec<u8>;
+}
+
+impl StagedNames for Staging {
+    fn database(&self) -> &str {
         if self.is_within { &self.scope.to } else { &self.staged }
     }
 
-    pub fn name_of(&self, name: &str) -> String {
+    fn name_of(&self, name: &str) -> String {
         if self.is_within { temporary(name, "", &self.staged) } else { name.to_owned() }
     }
 
-    /// The same with the database, as SQL.
-    pub fn path_of(&self, name: &str) -> String {
+    fn path_of(&self, name: &str) -> String {
         format!("{}.{}", quoted(self.database()), quoted(&self.name_of(name)))
     }
 
-    /// `statement` with the temporary name in place of its first quoted one; `None` if it has none.
-    pub fn renamed(&self, statement: &[u8]) -> Option<Vec<u8>> {
+    fn renamed(&self, statement: &[u8]) -> Option<Vec<u8>> {
         let at = statement.iter().position(|byte| *byte == b'`')?;
         let (name, len) = identifier(&statement[at..])?;
         Some([&statement[..at], quoted(&self.name_of(&name)).as_bytes(), &statement[at + len..]].concat())
     }
 
-    /// The `definition` of `table` with other names for its foreign keys, which are unique in a database. So are MySQL's checks.
-    pub fn with_constraints(
+    fn with_constraints(
         &self,
         table: &str,
         definition: &[u8],

@@ -6,12 +6,14 @@
 use std::collections::BTreeSet;
 use std::io::{self, BufRead, Read};
 
-use crate::database::mysql::literal;
-use crate::database::mysql::script::{Insert, Piece, Script, corrected, push_hex, strange, value};
-use crate::database::mysql::staging::Renaming;
-use crate::database::mysql::table::{Column, Kind, Table, blanked, identifier, quoted};
-use crate::database::produced::Produced;
-use crate::system::action::through::{Scope, Staging};
+use machine::action::through::{Scope, Staging};
+
+use crate::mysql::literal;
+use crate::mysql::script::{Insert, Piece, Script, corrected, push_hex, strange, value};
+use crate::mysql::staging::Renaming;
+use crate::mysql::staging::StagedNames as _;
+use crate::mysql::table::{Column, Kind, Table, blanked, identifier, quoted};
+use crate::produced::Produced;
 
 /// The dump program ends a statement at about a megabyte, so a longer one has a single large row.
 const STATEMENT_MAX_BYTES: usize = 2 << 20;

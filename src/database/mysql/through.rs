@@ -4,88 +4,83 @@
 use std::io::{self, BufReader, Read};
 use std::time::Instant;
 
-use crate::base::monitor::Interrupt;
-use crate::database::mysql::clients::{Clients, END, LENIENCE};
-use crate::database::mysql::compare::{Verdict, compare};
-use crate::database::mysql::within::Within;
-use crate::database::mysql::{definers, filling, granting, needed_users, programs, tables, trial};
-use crate::sys::child::Ending;
-use crate::sys::command::{Cut, Finished, Input, Invocation};
-use crate::sys::error::{SysError, SysResult};
-use crate::system::action::task::REMARK;
-use crate::system::action::through::{Staging, Through};
-use crate::text::escape;
+use engine::base::monitor::Interrupt;
+use engine::sys::child::Ending;
+use engine::sys::command::{Cut, Finished, Input, Invocation};
+use engine::sys::error::{SysError, SysResult};
+use engine::text::escape;
+use machine::action::task::REMARK;
+use machine::action::through::{Staging, Through};
 
-impl Through {
-    /// Runs `client` on `dump`. Differences are reported as a script would report them. `accounts` is what earlier commands
-    /// have printed as `Stdout::Accounts`.
-    pub fn run(
-        &self,
-        dump: &mut (dyn Read + Send),
-        accounts: &str,
-        client: &Invocation,
-        interrupt: &Interrupt,
-    ) -> SysResult<Finished> {
-        let begun = Instant::now();
-        let mut dump = BufReader::with_capacity(256 << 10, dump);
-        let load = |sql: &mut (dyn Read + Send)| {
-            let mut framed = LENIENCE.as_bytes().chain(sql).chain(END.as_bytes());
-            client.run(Input::Stream(&mut framed), Some(interrupt))
-        };
-        let mut whole = || {
-            let mut text = Vec::new();
-            let read = dump.read_to_end(&mut text);
-            read.map(|_| text).map_err(|error| SysError::new("read", "the dump", error))
-        };
-        let clients = Clients { invocation: client, interrupt };
-        let judged = |verdict| Ok(report(verdict, begun, interrupt));
-        match self {
-            Through::Tables(scope) => {
-                let staging = Staging { scope: scope.clone(), ..Staging::default() };
-                load(&mut tables::prepared(dump, &staging))
-            }
-            Through::Load(staging) => {
-                let cleared = if staging.is_within { Within { clients, staging }.clear() } else { Ok(()) };
-                judged(cleared.and_then(|()| filling::fill(dump, clients, staging)).map(Ok))
-            }
-            Through::SwapWithin { staging, replaced } => {
-                judged(Within { clients, staging }.swap(replaced).map(Ok))
-            }
-            Through::Users { without } => match granting::grant(&whole()?, without, clients) {
-                Ok(remark) => judged(Ok(Ok(()))).map(|finished| with_remark(finished, remark)),
-                Err(error) => judged(Err(error)),
-            },
-            Through::Definers(scope) => {
-                let stdout =
-                    Vec::from_iter(programs::definers(&programs::prepared(&whole()?, scope))).join(&b'\n');
-                Ok(Finished { stdout, ..report(Ok(Ok(())), begun, interrupt) })
-            }
-            Through::NeededUsers { scopes, origin } => {
-                let users = whole()?;
-                match needed_users::restore(
-                    &String::from_utf8_lossy(&users),
-                    (scopes, accounts),
-                    origin,
-                    clients,
-                ) {
-                    Ok(remarks) => {
-                        judged(Ok(Ok(()))).map(|done| remarks.into_iter().map(Some).fold(done, with_remark))
-                    }
-                    Err(error) => judged(Err(error)),
-                }
-            }
-            Through::NeededRoles => judged(Err(io::Error::other("only PostgreSQL has a file of roles"))),
-            Through::Programs(scope) => {
-                let dump = whole()?;
-                let finished = create(&programs::prepared(&dump, scope), |mut sql| load(&mut sql))?;
-                Ok(with_remark(finished, programs::silenced(&dump, scope)))
-            }
-            Through::StandIns => load(&mut programs::stand_ins(&whole()?).as_slice()),
-            Through::Grants(scope) => load(&mut programs::grants(&whole()?, scope).as_slice()),
-            Through::Trial(trial) => judged(trial::judge(trial, &whole()?, clients)),
-            Through::TrialWithin(staging) => judged(trial::judge_within(staging, &whole()?, clients)),
-            Through::Comparison(staging) => judged(compare(dump, clients, staging)),
+use crate::mysql::clients::{Clients, END, LENIENCE};
+use crate::mysql::compare::{Verdict, compare};
+use crate::mysql::within::Within;
+use crate::mysql::{definers, filling, granting, needed_users, programs, tables, trial};
+
+/// Runs `client` on `dump`. Differences are reported as a script would report them. `accounts` is what earlier commands
+/// have printed as `Stdout::Accounts`.
+pub fn run(
+    through: &Through,
+    dump: &mut (dyn Read + Send),
+    accounts: &str,
+    client: &Invocation,
+    interrupt: &Interrupt,
+) -> SysResult<Finished> {
+    let begun = Instant::now();
+    let mut dump = BufReader::with_capacity(256 << 10, dump);
+    let load = |sql: &mut (dyn Read + Send)| {
+        let mut framed = LENIENCE.as_bytes().chain(sql).chain(END.as_bytes());
+        client.run(Input::Stream(&mut framed), Some(interrupt))
+    };
+    let mut whole = || {
+        let mut text = Vec::new();
+        let read = dump.read_to_end(&mut text);
+        read.map(|_| text).map_err(|error| SysError::new("read", "the dump", error))
+    };
+    let clients = Clients { invocation: client, interrupt };
+    let judged = |verdict| Ok(report(verdict, begun, interrupt));
+    match through {
+        Through::Tables(scope) => {
+            let staging = Staging { scope: scope.clone(), ..Staging::default() };
+            load(&mut tables::prepared(dump, &staging))
         }
+        Through::Load(staging) => {
+            let cleared = if staging.is_within { Within { clients, staging }.clear() } else { Ok(()) };
+            judged(cleared.and_then(|()| filling::fill(dump, clients, staging)).map(Ok))
+        }
+        Through::SwapWithin { staging, replaced } => {
+            judged(Within { clients, staging }.swap(replaced).map(Ok))
+        }
+        Through::Users { without } => match granting::grant(&whole()?, without, clients) {
+            Ok(remark) => judged(Ok(Ok(()))).map(|finished| with_remark(finished, remark)),
+            Err(error) => judged(Err(error)),
+        },
+        Through::Definers(scope) => {
+            let stdout =
+                Vec::from_iter(programs::definers(&programs::prepared(&whole()?, scope))).join(&b'\n');
+            Ok(Finished { stdout, ..report(Ok(Ok(())), begun, interrupt) })
+        }
+        Through::NeededUsers { scopes, origin } => {
+            let users = whole()?;
+            match needed_users::restore(&String::from_utf8_lossy(&users), (scopes, accounts), origin, clients)
+            {
+                Ok(remarks) => {
+                    judged(Ok(Ok(()))).map(|done| remarks.into_iter().map(Some).fold(done, with_remark))
+                }
+                Err(error) => judged(Err(error)),
+            }
+        }
+        Through::NeededRoles => judged(Err(io::Error::other("only PostgreSQL has a file of roles"))),
+        Through::Programs(scope) => {
+            let dump = whole()?;
+            let finished = create(&programs::prepared(&dump, scope), |mut sql| load(&mut sql))?;
+            Ok(with_remark(finished, programs::silenced(&dump, scope)))
+        }
+        Through::StandIns => load(&mut programs::stand_ins(&whole()?).as_slice()),
+        Through::Grants(scope) => load(&mut programs::grants(&whole()?, scope).as_slice()),
+        Through::Trial(trial) => judged(trial::judge(trial, &whole()?, clients)),
+        Through::TrialWithin(staging) => judged(trial::judge_within(staging, &whole()?, clients)),
+        Through::Comparison(staging) => judged(compare(dump, clients, staging)),
     }
 }
 

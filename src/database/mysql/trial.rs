@@ -6,14 +6,15 @@
 
 use std::io;
 
-use crate::database::mysql::clients::{Clients, code};
-use crate::database::mysql::compare::Verdict;
-use crate::database::mysql::definers::undroppable;
-use crate::database::mysql::rights::DENIED;
-use crate::database::mysql::staging::LOADED;
-use crate::database::mysql::{literal, programs, quoted};
-use crate::system::action::task::Cause;
-use crate::system::action::through::{Scope, Staging, Trial};
+use machine::action::task::Cause;
+use machine::action::through::{Scope, Staging, Trial};
+
+use crate::mysql::clients::{Clients, code};
+use crate::mysql::compare::Verdict;
+use crate::mysql::definers::undroppable;
+use crate::mysql::rights::DENIED;
+use crate::mysql::staging::LOADED;
+use crate::mysql::{literal, programs, quoted};
 
 const ERRORS_MAX: usize = 8;
 /// Where the dump begins for the client: after the load's settings, and `USE`.

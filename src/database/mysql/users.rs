@@ -3,9 +3,10 @@
 //! An existing server has its own root account and authentication method. If the dump replaced them, the
 //! restore's own next connection would be refused.
 
-use crate::database::client::{Source, fault, file};
-use crate::database::mysql::{Reach, with_server};
-use crate::repo::snapshot::attachment::{ContributeError, Sink};
+use engine::repo::snapshot::attachment::{ContributeError, Sink};
+
+use crate::client::{Source, fault, file};
+use crate::mysql::{Reach, with_server};
 
 impl Source {
     /// Dumps users, their grants, and the definitions of foreign servers.

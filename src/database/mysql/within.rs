@@ -5,12 +5,14 @@
 
 use std::io;
 
-use crate::database::mysql::catalogue::{foreign_keys, is};
-use crate::database::mysql::clients::Clients;
-use crate::database::mysql::staging::{LOADED, PLACED, TEMPORARY, old_name};
-use crate::database::mysql::{literal, quoted};
-use crate::database::spec::is_temporary;
-use crate::system::action::through::Staging;
+use machine::action::through::Staging;
+
+use crate::mysql::catalogue::{foreign_keys, is};
+use crate::mysql::clients::Clients;
+use crate::mysql::staging::StagedNames as _;
+use crate::mysql::staging::{LOADED, PLACED, TEMPORARY, old_name};
+use crate::mysql::{literal, quoted};
+use crate::spec::is_temporary;
 
 pub struct Within<'a> {
     pub clients: Clients<'a>,

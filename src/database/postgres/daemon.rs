@@ -3,13 +3,14 @@
 use std::fs;
 use std::path::Path;
 
-use crate::database::driver::{Daemon, Revival, Usual};
-use crate::database::postgres::roles::literal;
-use crate::database::restore::Restore;
-use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::snapshot::engine::Engine;
-use crate::system::action::CommandLine;
-use crate::system::script::script;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::repo::snapshot::engine::Engine;
+use machine::action::CommandLine;
+use machine::script;
+
+use crate::driver::{Daemon, Revival, Usual};
+use crate::postgres::roles::literal;
+use crate::restore::Restore;
 
 /// Databases in a new cluster: `postgres` and two templates.
 const POSTGRES_OWN: usize = 3;

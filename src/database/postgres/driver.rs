@@ -3,15 +3,16 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use crate::database::client::Source;
-use crate::database::driver::{Ability, Daemon, Driver, Facts, Greeting, Query};
-use crate::database::postgres::daemon::Postmaster;
-use crate::database::postgres::load::ALL_COMMON;
-use crate::database::postgres::records::POSTGRES_TABLES;
-use crate::database::restore::{Restore, RestoreError};
-use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use crate::repo::snapshot::engine::Engine;
-use crate::system::action::{Action, CommandLine};
+use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use engine::repo::snapshot::engine::Engine;
+use machine::action::{Action, CommandLine};
+
+use crate::client::Source;
+use crate::driver::{Ability, Daemon, Driver, Facts, Greeting, Query};
+use crate::postgres::daemon::Postmaster;
+use crate::postgres::load::ALL_COMMON;
+use crate::postgres::records::POSTGRES_TABLES;
+use crate::restore::{Restore, RestoreError};
 
 pub struct Postgres;
 

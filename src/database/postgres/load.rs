@@ -18,15 +18,16 @@
 mod compare;
 mod globals;
 
-use crate::database::postgres::conninfo;
-use crate::database::postgres::records::SELECTIVE;
-use crate::database::postgres::roles::literal;
-use crate::database::postgres::sharing::UNORDERED;
-use crate::database::restore::{Restore, RestoreError, Stages, wrong};
-use crate::repo::snapshot::attachment::AttachedFile;
-use crate::system::action::task::{STATUSES, Task};
-use crate::system::action::{Action, Check, CommandLine, Fallback, Stdout};
-use crate::system::script::script;
+use engine::repo::snapshot::attachment::AttachedFile;
+use machine::action::task::{STATUSES, Task};
+use machine::action::{Action, Check, CommandLine, Fallback, Stdout};
+use machine::script;
+
+use crate::postgres::conninfo;
+use crate::postgres::records::SELECTIVE;
+use crate::postgres::roles::literal;
+use crate::postgres::sharing::UNORDERED;
+use crate::restore::{Restore, RestoreError, Stages, wrong};
 
 /// The maintenance database, which always exists and is used for connecting.
 const COMMON: &str = "postgres";

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::database::postgres::roles::statements;
+use crate::postgres::roles::statements;
 
 /// The statements of `roles` to run. Each line of `accounts` is `needs ROLE`, or `has ROLE` for one that the server has.
 pub fn select(roles: &str, accounts: &str) -> String {
@@ -77,7 +77,7 @@ fn name_at(text: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::database::postgres::roles::Globals;
+    use crate::postgres::roles::Globals;
 
     /// The roles that are created, and the grants that are made.
     fn selected(accounts: &str) -> Vec<String> {

@@ -3,9 +3,10 @@
 //! `pg_dump` empties the search path of its session, and the application would be given that session next. So this asks before
 //! anything is set. A pooler in session mode does no harm, and is not noticed.
 
-use crate::database::client::Source;
-use crate::database::postgres::session::Session;
-use crate::repo::snapshot::attachment::ContributeError;
+use engine::repo::snapshot::attachment::ContributeError;
+
+use crate::client::Source;
+use crate::postgres::session::Session;
 
 const WHO: &str = "SELECT pg_backend_pid(), pg_postmaster_start_time()";
 /// In a busy pool, chance may give `own` the same connection again.

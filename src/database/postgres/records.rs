@@ -12,12 +12,13 @@ use std::io::{self, BufReader, Read};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-use crate::database::caveats;
-use crate::database::client::fault;
-use crate::database::manifest::Database;
-use crate::database::postgres::session::Session;
-use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
-use crate::system::action::contents::{self, Contents};
+use engine::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use machine::action::contents::{self, Contents};
+
+use crate::caveats;
+use crate::client::fault;
+use crate::manifest::Database;
+use crate::postgres::session::Session;
 
 /// Counts PostgreSQL's tables, excluding temporary tables and those owned by extensions.
 pub const POSTGRES_TABLES: &str = "SELECT count(*) FROM pg_class c \

@@ -1,7 +1,8 @@
 //! Names the rights that a role lacks for a dump. `pg_dump` stops at the first, and does not say what to grant.
 
-use crate::database::client::Source;
-use crate::repo::snapshot::attachment::ContributeError;
+use engine::repo::snapshot::attachment::ContributeError;
+
+use crate::client::Source;
 
 /// How the server's refusals begin.
 const REFUSALS: [&str; 3] = ["permission denied", "row-level security", "must be "];

@@ -1,10 +1,10 @@
 //! A connection to PostgreSQL that is kept open, through `psql`.
 
+use engine::repo::snapshot::attachment::ContributeError;
+use engine::sys::dialogue::Dialogue;
 use serde::de::DeserializeOwned;
 
-use crate::database::client::fault;
-use crate::repo::snapshot::attachment::ContributeError;
-use crate::sys::dialogue::Dialogue;
+use crate::client::fault;
 
 const MARK: &str = "--lifeboat-end-of-answer--";
 

@@ -8,13 +8,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
+use engine::base::error_kind::chain;
+use engine::base::monitor::Interrupt;
+use engine::sys::command::{Input, Invocation};
+use machine::action::contents::{Contents, postgres};
 use memchr::{memmem, memrchr};
 
-use crate::base::error_kind::chain;
-use crate::base::monitor::Interrupt;
-use crate::database::produced::Produced;
-use crate::sys::command::{Input, Invocation};
-use crate::system::action::contents::{Contents, postgres};
+use crate::produced::Produced;
 
 /// The line before the stream, with the number of connections, and perhaps [`UNORDERED`].
 const HEADING: &str = "-- connections: ";

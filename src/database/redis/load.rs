@@ -1,11 +1,12 @@
 //! Redis and Valkey: the file is written under a temporary name, checked, and renamed while its server is
 //! stopped. The other shards of a cluster are written beside it, or one of them takes its place.
 
-use crate::database::redis::{self, SHARD};
-use crate::database::restore::files::beside;
-use crate::database::restore::{Restore, RestoreError, wrong};
-use crate::system::action::{Action, CommandLine};
-use crate::system::script::script;
+use machine::action::{Action, CommandLine};
+use machine::script;
+
+use crate::redis::{self, SHARD};
+use crate::restore::files::beside;
+use crate::restore::{Restore, RestoreError, wrong};
 
 /// Fails if the server that uses the file is running, or would load an append-only file instead. Other
 /// servers are ignored.

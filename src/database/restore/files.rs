@@ -1,9 +1,10 @@
 //! Dumps that become files: created under a temporary name, verified, and renamed.
 
-use crate::database::restore::Restore;
-use crate::system::action::CommandLine;
-use crate::system::action::task::STATUSES;
-use crate::system::script::script;
+use machine::action::CommandLine;
+use machine::action::task::STATUSES;
+use machine::script;
+
+use crate::restore::Restore;
 
 /// Fails if a file exists.
 const NOT_THERE: &str = script!("files/not_there.sh");

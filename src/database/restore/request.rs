@@ -1,7 +1,8 @@
 //! Which databases of a dump a request means.
 
-use crate::database::restore::{Restore, RestoreError, wrong};
-use crate::repo::snapshot::attachment::AttachedFile;
+use engine::repo::snapshot::attachment::AttachedFile;
+
+use crate::restore::{Restore, RestoreError, wrong};
 
 impl Restore<'_> {
     /// The dumps to load, for engines with one file per database. Exactly one for `rename` and `tables`.

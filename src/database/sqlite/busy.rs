@@ -5,10 +5,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::database::sqlite::uri;
-use crate::repo::tree::sqlite::is_sqlite;
-use crate::sys::command::{Input, Invocation};
-use crate::sys::holders::{holders, identity, service};
+use engine::repo::tree::sqlite::is_sqlite;
+use engine::sys::command::{Input, Invocation};
+use engine::sys::holders::{holders, identity, service};
+
+use crate::sqlite::uri;
 
 /// A file that has not changed for this long is unlikely to change while it is read.
 const QUIET: Duration = Duration::from_secs(60);

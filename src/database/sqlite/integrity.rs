@@ -8,12 +8,11 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
+use engine::base::check::CheckResult;
+use engine::base::hex::percent_encode_except;
+use engine::base::monitor::Interrupt;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ErrorCode, OpenFlags};
-
-use crate::base::check::CheckResult;
-use crate::base::hex::percent_encode_except;
-use crate::base::monitor::Interrupt;
 
 const HEADER: &[u8] = b"SQLite format 3\0";
 /// Ends a journal that names a super-journal, which SQLite would open and delete wherever it is.

@@ -3,12 +3,13 @@
 
 use std::path::Path;
 
-use crate::database::restore::files::beside;
-use crate::database::restore::{Restore, RestoreError, wrong};
-use crate::database::sqlite::{COPY, EXAMINE};
-use crate::system::action::task::STATUSES;
-use crate::system::action::{Action, CommandLine, Stdout};
-use crate::system::script::script;
+use machine::action::task::STATUSES;
+use machine::action::{Action, CommandLine, Stdout};
+use machine::script;
+
+use crate::restore::files::beside;
+use crate::restore::{Restore, RestoreError, wrong};
+use crate::sqlite::{COPY, EXAMINE};
 
 /// Fails if the destination is a directory, or if a program has open a file that `$3` says is replaced, since
 /// it would keep writing to a deleted file. Also removes stale temporary files.

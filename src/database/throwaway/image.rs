@@ -4,13 +4,14 @@
 //! network, and its data lie below the sandbox's root like any other temporary server's. Nothing is pulled: the
 //! snapshot names the image, and its author must not choose what a drill downloads.
 
-use crate::base::hex;
-use crate::database::throwaway::{GIVE_UP, Throwaway};
-use crate::repo::snapshot::attachment::Attachment;
-use crate::system::action::{Action, Check, CommandLine};
-use crate::system::container::Runtime;
-use crate::system::container::inside::Inside;
-use crate::system::script::script;
+use engine::base::hex;
+use engine::repo::snapshot::attachment::Attachment;
+use machine::action::{Action, Check, CommandLine};
+use machine::container::Runtime;
+use machine::container::inside::Inside;
+use machine::script;
+
+use crate::throwaway::{GIVE_UP, Throwaway};
 
 /// Starts an idle container, after removing those of killed runs. It ends by itself after a week.
 const RUN: &str = script!("image/run.sh");

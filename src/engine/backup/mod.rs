@@ -1,4 +1,4 @@
-//! Floor 6: backup, from the walk over the sources to the committed snapshot.
+//! Backup, from the walk over the sources to the committed snapshot.
 //!
 //! The stages, each with bounded memory:
 //!

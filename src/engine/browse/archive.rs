@@ -9,6 +9,7 @@ mod zipping;
 use std::cell::Cell;
 use std::io::{self, Write};
 
+pub use self::zipping::portable_name;
 use crate::browse::archive::members::{Member, Members};
 use crate::browse::archive::zipping::Zip;
 use crate::browse::cat::{browse_error, note_log};
@@ -24,8 +25,6 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::lookup::show;
 use crate::repo::tree::sqlite::main_of;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
-
-pub use self::zipping::portable_name;
 
 /// The most gaps that a survey names; all are counted.
 const NAMED_MAX: usize = 100;

@@ -65,9 +65,8 @@ impl Distinct {
 
 #[cfg(test)]
 mod tests {
-    use crate::base::ids::{ChunkKind, PackName};
-
     use super::*;
+    use crate::base::ids::{ChunkKind, PackName};
 
     #[test]
     fn counts_are_exact_while_they_fit_and_close_beyond() {

@@ -1,4 +1,4 @@
-//! Floor 6: browsing: reads a snapshot without restoring it.
+//! Browsing: reads a snapshot without restoring it.
 //!
 //! Listing, searching, comparing and counting read only trees, so the maintainer role is enough; only `cat`,
 //! `dump` and `archive` read file contents. Nothing here writes to a repository or the file system, or formats output:

@@ -359,7 +359,7 @@ mod tests {
             .args(kind)
             .status();
         if !made.is_ok_and(|status| status.success()) {
-            crate::skip::skip("no ssh-keygen on PATH");
+            testutils::skip::skip("no ssh-keygen on PATH");
             return None;
         }
         let public = std::fs::read_to_string(file.with_extension("pub")).unwrap();
@@ -423,7 +423,7 @@ mod tests {
             assert!(!matches!(set.open_slot(&sealed[..at]), Ok(Some(_))), "{at} bytes");
         }
         assert!(set.open_slot(b"").is_err());
-        let stanzas = if crate::campaign::is_whole() { 100_000 } else { 200 };
+        let stanzas = if testutils::campaign::is_whole() { 100_000 } else { 200 };
         let endless = [b"age-encryption.org/v1\n".as_slice(), &b"-> a\n\n".repeat(stanzas)].concat();
         assert!(set.open_slot(&endless).is_err());
     }
@@ -514,7 +514,7 @@ mod tests {
         let paths = std::iter::once(support).chain(std::env::split_paths(&path));
         let path = std::env::join_paths(paths).unwrap();
         if !Command::new("python3").arg("--version").output().is_ok_and(|output| output.status.success()) {
-            crate::skip::skip("no python3 on PATH");
+            testutils::skip::skip("no python3 on PATH");
             return;
         }
         let output = Command::new(std::env::current_exe().unwrap())

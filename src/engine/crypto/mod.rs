@@ -1,4 +1,4 @@
-//! Floor 2: cryptography: only age files, Ed25519 signatures and keys derived with BLAKE3.
+//! Cryptography: only age files, Ed25519 signatures and keys derived with BLAKE3.
 //!
 //! `sealed` encrypts and decrypts data; `recipients` and `identities` do so for key slots. There is no cipher
 //! and no construction of our own here: stock age opens everything that this module encrypts, and tests

@@ -315,7 +315,7 @@ mod tests {
             let Ok(output) =
                 Command::new("age").arg("-d").arg("-i").arg(&key_file).arg(&sealed_file).output()
             else {
-                crate::skip::skip("no age binary on PATH");
+                testutils::skip::skip("no age binary on PATH");
                 return;
             };
             assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

@@ -32,16 +32,15 @@ use rustix::fs::StatxAttributes;
 
 pub use self::doubts::{Doubt, doubt};
 pub use self::kept::Rules;
+use self::marks::Mark;
 pub use self::marks::{IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
+use self::never::{Kernel, Never};
 pub use self::options::{FilterOptions, check_pattern, read_exclude_file};
+use self::pattern::Rule;
 pub use self::reason::{FilterError, Reason};
+use self::rules::{Layer, RuleSet};
 pub use self::spellings::{at_home, look_alikes, printed_names};
 pub use self::stored::Patterns;
-
-use self::marks::Mark;
-use self::never::{Kernel, Never};
-use self::pattern::Rule;
-use self::rules::{Layer, RuleSet};
 use crate::sys::dir::{DirHandle, Listed, Listing};
 use crate::sys::error::show_path;
 use crate::sys::meta::xattrs;

@@ -1,4 +1,4 @@
-//! Floor 4: the index, which maps each chunk to its pack, block and offset.
+//! The index, which maps each chunk to its pack, block and offset.
 //!
 //! In the repository, the index is a set of immutable, sorted, signed segments. On this machine it is a small
 //! number of *runs*: segments merged as in a log-structured tree, and read from disk behind binary fuse

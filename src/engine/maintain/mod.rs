@@ -1,4 +1,4 @@
-//! Floor 6: maintenance: checks that everything backed up is still there, keeps it locked, and recovers
+//! Maintenance: checks that everything backed up is still there, keeps it locked, and recovers
 //! deleted objects.
 //!
 //! `check` describes damage by its consequences: the affected snapshots and files, and what to do about it.

@@ -1,4 +1,4 @@
-//! Floor 6: shows snapshots as a read-only file system.
+//! Shows snapshots as a read-only file system.
 //!
 //! `fuse` speaks to the kernel and is the only user of the crate fuser. `view` answers its questions, from
 //! the table of inodes (`inodes`), the listing of snapshots (`shelves`), directories (`trees`) and contents

@@ -1,4 +1,4 @@
-//! Floor 3: packs: objects that contain many blocks and a directory of them.
+//! Packs: objects that contain many blocks and a directory of them.
 //!
 //! A pack's plaintext is a valid zstd stream, so that stock tools can extract every chunk; the directory and
 //! the padding are in skippable frames. The format is described in docs/FORMAT.md.

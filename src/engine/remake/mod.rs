@@ -1,4 +1,4 @@
-//! Floor 8: creates snapshots from existing ones: copies in another repository, rewritten ones,
+//! Creates snapshots from existing ones: copies in another repository, rewritten ones,
 //! replacements for damaged ones, and imports from other programs.
 //!
 //! All read the trees of an old snapshot and write those of a new one, by the same protocol as a backup, so

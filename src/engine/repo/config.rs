@@ -22,6 +22,8 @@ use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::crypto::sign::{PublicKey, SigningKey, signature_from_text, signature_to_text};
 use crate::crypto::x25519::Recipient;
+pub use crate::repo::config::error::ConfigError;
+pub use crate::repo::config::fingerprint::Fingerprint;
 use crate::repo::config::site::{Site, recognise};
 use crate::repo::layout::{CONFIG_KEY, KEYS_PREFIX};
 use crate::repo::objects::spare;
@@ -31,9 +33,6 @@ use crate::store::key::Key;
 use crate::store::refetch::with_refetch;
 use crate::store::vault::{LockMode, LockPolicy};
 use crate::text::format;
-
-pub use crate::repo::config::error::ConfigError;
-pub use crate::repo::config::fingerprint::Fingerprint;
 
 /// The format version that this release reads and writes.
 pub const FORMAT_VERSION: u32 = 1;

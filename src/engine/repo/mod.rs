@@ -1,4 +1,4 @@
-//! Floor 5: the repository: config, keys, sessions, snapshots, trees. Its format is in docs/FORMAT.md.
+//! The repository: config, keys, sessions, snapshots, trees. Its format is in docs/FORMAT.md.
 
 pub mod census;
 pub mod config;

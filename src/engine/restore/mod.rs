@@ -1,4 +1,4 @@
-//! Floor 6: plans a restore as pure data, then executes the plan.
+//! Plans a restore as pure data, then executes the plan.
 //!
 //! `plan` walks the snapshot's trees and inspects the target, but changes nothing. `execute` fetches every
 //! block once, in pack order, verifies every chunk once, and writes it wherever it is needed. Data that is

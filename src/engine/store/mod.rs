@@ -1,4 +1,4 @@
-//! Floor 2: the object store trait with its written contract, backends and wrappers.
+//! The object store trait with its written contract, backends and wrappers.
 //!
 //! A store is deliberately simple: it keeps named, immutable byte strings and knows nothing of packs or
 //! encryption. It may be hostile, so the floors above check every byte it returns. Retries, replicas and

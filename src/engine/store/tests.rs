@@ -388,7 +388,7 @@ impl Mount {
         if mounted.as_ref().is_ok_and(|output| output.status.success()) {
             return Some(Mount(place));
         }
-        crate::skip::skip(format!("a tmpfs cannot be mounted: {mounted:?}"));
+        testutils::skip::skip(format!("a tmpfs cannot be mounted: {mounted:?}"));
         None
     }
 

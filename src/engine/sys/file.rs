@@ -384,7 +384,7 @@ mod tests {
     #[ignore = "system"]
     fn nothing_that_another_user_put_in_the_way_is_followed() {
         if !rustix::process::geteuid().is_root() {
-            return crate::skip::skip("only root can make files of another user");
+            return testutils::skip::skip("only root can make files of another user");
         }
         let dir = tempfile::tempdir().unwrap();
         let open = dir.path().join("open");

@@ -1,4 +1,4 @@
-//! Floor 1: the only interface to the operating system: files, metadata, processes, signals, clocks.
+//! The only interface to the operating system: files, metadata, processes, signals, clocks.
 //!
 //! Everything that reads or writes a tree uses directory handles and single names, never joined paths. A name
 //! is looked up in exactly the directory that was opened, and links are never followed. Paths beyond

@@ -54,8 +54,9 @@ impl Service {
 
 #[cfg(test)]
 mod tests {
-    use super::Service;
     use std::os::unix::net::UnixDatagram;
+
+    use super::Service;
 
     #[test]
     fn a_manager_is_told_and_without_one_nothing_happens() {

@@ -174,7 +174,7 @@ mod tests {
     #[ignore = "system"]
     fn a_strangers_link_leads_only_to_what_is_the_strangers() {
         if !is_root() {
-            crate::skip::skip("giving links away takes root");
+            testutils::skip::skip("giving links away takes root");
             return;
         }
         let dir = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! Floor 2: human-readable text: tables, sizes, times, reports, escaping and spelling suggestions.
+//! Human-readable text: tables, sizes, times, reports, escaping and spelling suggestions.
 //!
 //! Callers choose the output width and whether to use colour. This module never prints and never reads the
 //! environment.

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use lifeboat::base::time::Timestamp;
-use lifeboat::repo::hosts::notes::{self, Body, Deed, Duty, Mark};
-use lifeboat::repo::objects::evidence::{self, Audience, New};
-use lifeboat::store::key::Key;
+use engine::base::time::Timestamp;
+use engine::repo::hosts::notes::{self, Body, Deed, Duty, Mark};
+use engine::repo::objects::evidence::{self, Audience, New};
+use engine::store::key::Key;
 
 use super::scale::open;
 use super::{ADMIN, Fleet, NIGHTLY};

@@ -5,23 +5,23 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use lifeboat::base::ids::ObjectHash;
-use lifeboat::base::monitor::Listener;
-use lifeboat::base::role::Role;
-use lifeboat::base::secret::SecretText;
-use lifeboat::crypto::identities::IdentitySet;
-use lifeboat::crypto::prompts::{NoPrompts, Prompts};
-use lifeboat::crypto::recipients::SlotRecipient;
-use lifeboat::crypto::x25519::Identity;
-use lifeboat::repo::config::Config;
-use lifeboat::repo::hosts::notes::{self, Body, Duty};
-use lifeboat::repo::keys::slots::open::{SlotPreference, open_any};
-use lifeboat::repo::keys::slots::{NewSlot, create_slot};
-use lifeboat::repo::open::{LocalPaths, Repository};
-use lifeboat::repo::snapshot::{self, Snapshot, listing};
-use lifeboat::store::client::Client;
-use lifeboat::store::tuning::Tuning;
-use lifeboat::sys::parallel;
+use engine::base::ids::ObjectHash;
+use engine::base::monitor::Listener;
+use engine::base::role::Role;
+use engine::base::secret::SecretText;
+use engine::crypto::identities::IdentitySet;
+use engine::crypto::prompts::{NoPrompts, Prompts};
+use engine::crypto::recipients::SlotRecipient;
+use engine::crypto::x25519::Identity;
+use engine::repo::config::Config;
+use engine::repo::hosts::notes::{self, Body, Duty};
+use engine::repo::keys::slots::open::{SlotPreference, open_any};
+use engine::repo::keys::slots::{NewSlot, create_slot};
+use engine::repo::open::{LocalPaths, Repository};
+use engine::repo::snapshot::{self, Snapshot, listing};
+use engine::store::client::Client;
+use engine::store::tuning::Tuning;
+use engine::sys::parallel;
 use serde_json::Value;
 
 use crate::cold::fake::Fake;
@@ -34,7 +34,7 @@ fn prompts() -> Arc<dyn Prompts> {
 
 /// Opens the repository in `directory` by the library's own functions.
 pub fn open(directory: &Path, key: &Path) -> Repository {
-    let store = lifeboat::store::open(directory.to_str().unwrap(), false, &Tuning::default());
+    let store = engine::store::open(directory.to_str().unwrap(), false, &Tuning::default());
     let client = Client::new(store.unwrap()).unwrap();
     let config = Config::load(&client).unwrap();
     let identities = IdentitySet::parse(&fs::read(key).unwrap(), "key", &prompts()).unwrap();
@@ -72,7 +72,7 @@ fn populate(world: &World, hosts: usize, each: u64) -> Vec<PathBuf> {
         file.push("newest");
         for sequence in 1..=each {
             let time = model.time.minus(std::time::Duration::from_secs((each - sequence) * 3600));
-            let id = snapshot::id_of(host, lifeboat::crypto::derive::random_bytes());
+            let id = snapshot::id_of(host, engine::crypto::derive::random_bytes());
             let (host, job) = (host.clone(), Some("files".to_owned()));
             let one = Snapshot { id, host, job, sequence, previous, time, finished: time, ..model.clone() };
             let object = snapshot::encode(&keyring, &one).unwrap();

@@ -76,7 +76,7 @@ fn a_program_loads_a_dump_only_if_it_may_replace_and_its_author_is_trusted() {
 
 #[test]
 fn a_plan_that_was_built_without_the_permission_to_replace_is_refused() {
-    use lifeboat::plan::artefact::{Plan, Work};
+    use recovery::plan::artefact::{Plan, Work};
     let scene = appending();
     write_plan(&scene, true);
     scene.ok(&["plan", "build", "plan.toml", "--output", "built.plan"]);
@@ -114,7 +114,7 @@ fn a_database_file_replaces_neither_repository_nor_key_and_needs_a_trusted_autho
     write_plan(&scene, true);
     let below_root = scene.path("root").join(scene.path("live").strip_prefix("/").unwrap());
     // A drill loads databases only as root.
-    let drill = lifeboat::sys::process::is_root().then_some(Drill);
+    let drill = engine::sys::process::is_root().then_some(Drill);
     for entrance in [Command, PlanFile, Runbook, Rescue].into_iter().chain(drill) {
         let run = enter(&scene, entrance, true, false);
         let told = scene.told(&run, entrance);

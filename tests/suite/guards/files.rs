@@ -359,8 +359,8 @@ fn a_drill_without_the_program_needs_a_trusted_author() {
 
 #[test]
 fn accounts_packages_and_services_need_a_trusted_author() {
-    use lifeboat::plan::artefact::{Plan, Work};
-    use lifeboat::system::action::Stage;
+    use machine::action::Stage;
+    use recovery::plan::artefact::{Plan, Work};
     let scene = scene(&[]);
     let mark = scene.text("mark");
     scene.write_plan(&scene.text("source"), &format!("kind = 'command'\nrun = ['touch', '{mark}']\n"));

@@ -3,16 +3,16 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use lifeboat::base::error_kind::ErrorKind;
-use lifeboat::crypto::sealed;
-use lifeboat::crypto::x25519::Recipient;
-use lifeboat::store::BlockingStore as _;
-use lifeboat::store::directory::DirectoryStore;
-use lifeboat::store::key::Key;
-use lifeboat::store::kind::Side;
-use lifeboat::store::side::file::encode;
-use lifeboat::store::side::layout::Layout;
-use lifeboat::store::side::share::Share;
+use engine::base::error_kind::ErrorKind;
+use engine::crypto::sealed;
+use engine::crypto::x25519::Recipient;
+use engine::store::BlockingStore as _;
+use engine::store::directory::DirectoryStore;
+use engine::store::key::Key;
+use engine::store::kind::Side;
+use engine::store::side::file::encode;
+use engine::store::side::layout::Layout;
+use engine::store::side::share::Share;
 
 use super::{
     FETCH, FIXTURE, FailingDisk, SEGMENT, change, expect_every_byte, expect_sound, json, largest, site_with,

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use lifeboat::base::hex::{percent_decode, percent_encode};
+use engine::base::hex::{percent_decode, percent_encode};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::world::{World, wait_for};

@@ -8,7 +8,7 @@ use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::os::unix::fs::{FileExt as _, symlink};
 use std::path::{Path, PathBuf};
 
-use lifeboat::base::hex::{percent_decode, percent_encode};
+use engine::base::hex::{percent_decode, percent_encode};
 
 use super::client::{Portal, at, backup, between, field, links, unpack};
 use crate::dice::Dice;

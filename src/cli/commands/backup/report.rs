@@ -3,19 +3,19 @@
 use std::io::Write as _;
 use std::time::Duration;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::opening;
-use crate::app::replicas::WithReplicas;
-use crate::backup::options::BackupOptions;
-use crate::backup::prepare::Resolved;
-use crate::backup::report::{BackupReport, DryRunEntry};
-use crate::backup::{Context as BackupContext, run};
-use crate::base::role::Role;
-use crate::settings::model::Job;
-use crate::store::replicas::status::SetState;
-use crate::sys::status_line::Stdout;
-use crate::text::{escape, format};
+use config::model::Job;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::opening;
+use context::replicas::WithReplicas;
+use engine::backup::options::BackupOptions;
+use engine::backup::prepare::Resolved;
+use engine::backup::report::{BackupReport, DryRunEntry};
+use engine::backup::{Context as BackupContext, run};
+use engine::base::role::Role;
+use engine::store::replicas::status::SetState;
+use engine::sys::status_line::Stdout;
+use engine::text::{escape, format};
 
 /// Prints the summary of a finished backup.
 pub fn print_result(

@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::time::Instant;
 
-use crate::app::context::Context;
-use crate::app::exit::Failure;
-use crate::app::wear;
-use crate::base::error_kind::chain;
-use crate::maintain::check::report::CheckReport;
-use crate::maintain::collect::error::CollectError;
-use crate::maintain::repair::small::mend_pairs;
-use crate::maintain::sides::mend::{MendReport, MendRequest, Reach, mend};
-use crate::repo::read::IndexedRepository;
-use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::text::format;
+use context::Context;
+use context::exit::Failure;
+use context::wear;
+use engine::base::error_kind::chain;
+use engine::maintain::check::report::CheckReport;
+use engine::maintain::collect::error::CollectError;
+use engine::maintain::repair::small::mend_pairs;
+use engine::maintain::sides::mend::{MendReport, MendRequest, Reach, mend};
+use engine::repo::read::IndexedRepository;
+use engine::store::error::StoreError;
+use engine::store::key::Key;
+use engine::text::format;
 
 /// Failures that are named; the findings list the objects of all.
 const NAMED_MAX: usize = 3;

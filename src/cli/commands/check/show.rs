@@ -2,14 +2,14 @@
 
 use std::fmt::Write as _;
 
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
-use crate::base::check::CheckRecord;
-use crate::base::error_kind::ErrorKind;
-use crate::maintain::check::report::{CheckReport, Severity};
-use crate::notify::alarm::advice;
-use crate::repo::remedy::{Remedy, Step};
-use crate::text::{escape, format};
+use context::Context;
+use context::exit::CommandResult;
+use engine::base::check::CheckRecord;
+use engine::base::error_kind::ErrorKind;
+use engine::maintain::check::report::{CheckReport, Severity};
+use engine::repo::remedy::{Remedy, Step};
+use engine::text::{escape, format};
+use monitoring::notify::alarm::advice;
 
 /// Maximum findings per notification, and paths per finding. The suggested command shows the rest.
 const ALARM_FINDINGS: usize = 5;

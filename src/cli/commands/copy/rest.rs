@@ -2,16 +2,17 @@
 
 use std::collections::HashSet;
 
-use crate::app::context::Context;
-use crate::app::exit::Failure;
-use crate::base::error_kind::ErrorKind;
+use context::Context;
+use context::exit::Failure;
+use engine::base::error_kind::ErrorKind;
+use engine::remake::copy::CopyResult;
+use engine::repo::hosts::members;
+use engine::repo::open::Repository;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::choose::{Skipped, SnapshotList};
+use recovery::runbook::library;
+
 use crate::cli::commands::copy::{Args, Row};
-use crate::remake::copy::CopyResult;
-use crate::repo::hosts::members;
-use crate::repo::open::Repository;
-use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::choose::{Skipped, SnapshotList};
-use crate::runbook::library;
 
 /// Lets the target judge the hosts of `copied` by their own objectives, and know who is retired.
 pub(super) fn notes(context: &Context, repositories: (&Repository, &Repository), copied: &[Snapshot]) {

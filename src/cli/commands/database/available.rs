@@ -2,25 +2,25 @@
 
 use std::collections::BTreeMap;
 
+use context::Context;
+use context::browsing::Opened;
+use context::choosing::FilterArgs;
+use context::exit::{CommandResult, Outcome};
+use engine::base::ids::SnapshotId;
+use engine::base::time::Timestamp;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::repo::snapshot::choose::name::SnapshotName;
+use engine::repo::snapshot::engine::Engine;
+use engine::repo::wal::base::has_window;
+use engine::text::escape;
+use engine::text::format;
+use engine::text::table::Table;
+use machine::action::CommandLine;
+use monitoring::health::picture::ago;
 use serde::Serialize;
 
-use crate::app::browsing::Opened;
-use crate::app::choosing::FilterArgs;
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
-use crate::base::ids::SnapshotId;
-use crate::base::time::Timestamp;
 use crate::cli::commands::database::databases_of;
-use crate::health::picture::ago;
-use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::snapshot::choose::name::SnapshotName;
-use crate::repo::snapshot::engine::Engine;
-use crate::repo::wal::base::has_window;
-use crate::system::action::CommandLine;
-use crate::text::escape;
-use crate::text::format;
-use crate::text::table::Table;
 
 /// The newest complete dump of a database.
 #[derive(Serialize)]

@@ -1,18 +1,19 @@
 //! `lifeboat database list`: lists the database dumps of a snapshot.
 
-use crate::app::browsing::Opened;
-use crate::app::choosing::FilterArgs;
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
-use crate::base::role::Role;
+use config::values::parse_snapshot;
+use context::Context;
+use context::browsing::Opened;
+use context::choosing::FilterArgs;
+use context::exit::{CommandResult, Outcome};
+use database::cluster::CONFIGURATION;
+use database::manifest;
+use engine::base::role::Role;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::repo::snapshot::choose::name::SnapshotName;
+use engine::text::format;
+use engine::text::table::Table;
+
 use crate::cli::commands::database::databases_of;
-use crate::database::cluster::CONFIGURATION;
-use crate::database::manifest;
-use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::snapshot::choose::name::SnapshotName;
-use crate::settings::values::parse_snapshot;
-use crate::text::format;
-use crate::text::table::Table;
 
 /// The options of `database list`.
 #[derive(Clone, Debug, clap::Args)]

@@ -3,20 +3,21 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use crate::app::exit::Failure;
-use crate::base::error_kind::ErrorKind;
-use crate::base::monitor::Interrupt;
+use context::exit::Failure;
+use database::{engines, load};
+use engine::base::error_kind::ErrorKind;
+use engine::base::monitor::Interrupt;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::repo::snapshot::engine::Engine;
+use engine::text::escape;
+use machine::action::recovery::Occupant;
+use machine::action::task::{Cause, Task};
+use machine::action::{Action, Operation};
+use operations::database_server;
+use recovery::plan::load::{Loaded, Loader};
+use recovery::plan::surroundings::Inherited;
+
 use crate::cli::commands::database::report::ActionRow;
-use crate::database::{engines, load};
-use crate::plan::load::{Loaded, Loader};
-use crate::plan::surroundings::Inherited;
-use crate::recovery::server;
-use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::snapshot::engine::Engine;
-use crate::system::action::recovery::Occupant;
-use crate::system::action::task::{Cause, Task};
-use crate::system::action::{Action, Operation};
-use crate::text::escape;
 
 const RELOADS: &str =
     "with --replace, that loads the tables again, and discards what was written to them since";
@@ -121,7 +122,9 @@ fn hint(attachment: &Attachment, failure: &Failure, cause: Option<Cause>) -> Opt
                    are loaded and compared";
         return Some(how.into());
     }
-    if let Some(hint) = server::how_to_start(engine, failure.message(), cause == Some(Cause::NotInstalled)) {
+    if let Some(hint) =
+        database_server::how_to_start(engine, failure.message(), cause == Some(Cause::NotInstalled))
+    {
         let wait =
             |name: &String| format!("wait until the server in the container {name} answers, and repeat this");
         return Some(attachment.details.get("container").map_or(hint, wait));

@@ -2,34 +2,33 @@
 
 use std::path::Path;
 
+use context::Context;
+use context::choosing::own_hosts;
+use context::exit::Failure;
+use context::locks;
+use database::cluster::recover::Recovered;
+use database::manifest::Manifest;
+use database::restore::{ClusterRequest, Target};
+use engine::base::time::Clock as _;
+use engine::browse::reading::Reading;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::repo::snapshot::choose::SnapshotList;
+use engine::repo::snapshot::engine::Engine;
+use engine::repo::wal::base::has_window;
+use engine::repo::wal::local::{marked, passed, unfinished_commits};
+use engine::repo::wal::locate::{Commit, Stop};
+use engine::repo::wal::log::is_stored;
+use engine::repo::wal::name::Lsn;
+use engine::repo::wal::target::Target as Moment;
+use engine::repo::wal::target::exact;
+use engine::sys::clock::SystemClock;
+use engine::sys::file::absolute;
+use engine::text::escape;
+use operations::setup::standby;
+use recovery::plan::point_in_time::{self, Wanted};
+use recovery::plan::safeguards::Safeguards;
 use serde::Serialize;
-
-use crate::app::choosing::own_hosts;
-use crate::app::context::Context;
-use crate::app::exit::Failure;
-use crate::app::locks;
-use crate::base::time::Clock as _;
-use crate::browse::reading::Reading;
-use crate::database::cluster::recover::Recovered;
-use crate::database::manifest::Manifest;
-use crate::database::restore::{ClusterRequest, Target};
-use crate::plan::recovery::{self, Wanted};
-use crate::plan::safeguards::Safeguards;
-use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::snapshot::choose::SnapshotList;
-use crate::repo::snapshot::engine::Engine;
-use crate::repo::wal::base::has_window;
-use crate::repo::wal::local::{marked, passed, unfinished_commits};
-use crate::repo::wal::locate::{Commit, Stop};
-use crate::repo::wal::log::is_stored;
-use crate::repo::wal::name::Lsn;
-use crate::repo::wal::target::Target as Moment;
-use crate::repo::wal::target::exact;
-use crate::setup::standby;
-use crate::sys::clock::SystemClock;
-use crate::sys::file::absolute;
-use crate::text::escape;
 
 /// The options for a base backup of PostgreSQL.
 #[derive(Clone, Debug, clap::Args)]
@@ -111,14 +110,14 @@ impl MomentArgs {
     ) -> Result<Option<(Snapshot, Stop)>, Failure> {
         let follows = (self.standby && has_window(dump)).then_some(Moment::Latest);
         let Some(target) = self.at.clone().or(follows) else { return Ok(None) };
-        let named = recovery::base_of(snapshot, dump)?;
+        let named = point_in_time::base_of(snapshot, dump)?;
         let repository = reading.repository.repository();
         let all = (!is_pinned)
             .then(|| SnapshotList::read(repository.client(), repository.keyring()))
             .transpose()?;
-        let mut bases = all.as_ref().map(|all| recovery::earlier(all, &named)).unwrap_or_default();
+        let mut bases = all.as_ref().map(|all| point_in_time::earlier(all, &named)).unwrap_or_default();
         if target == Moment::Latest {
-            recovery::expect_newest_cluster(reading, &bases, &named)?;
+            point_in_time::expect_newest_cluster(reading, &bases, &named)?;
         }
         bases.push(named);
         // An upgrade, or a restore from a dump, has made another cluster under the same name.
@@ -126,7 +125,7 @@ impl MomentArgs {
         let system = then.unwrap_or(&named).system;
         bases.retain(|base| base.system == system);
         let wanted = Wanted { target, timeline: self.timeline };
-        let (base, stop) = recovery::settle(reading, safeguards, &bases, &wanted)?;
+        let (base, stop) = point_in_time::settle(reading, safeguards, &bases, &wanted)?;
         Ok(Some((base.snapshot.clone(), stop)))
     }
 

@@ -1,6 +1,6 @@
 //! Parses the destination of `database restore`.
 
-use crate::database::restore::Target;
+use database::restore::Target;
 
 /// Reads `[USER@]HOST[:PORT]`, `[USER@][ADDRESS][:PORT]` and `[USER@]SOCKET[:PORT]`.
 pub(super) fn parse_place(place: &str, target: &mut Target) -> Option<()> {

@@ -3,19 +3,19 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use context::Context;
+use context::exit::{CommandResult, Outcome};
+use database::cluster::recover::Recovered;
+use database::manifest::Manifest;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::text::escape;
+use engine::text::format;
+use machine::action::task::Task;
+use machine::action::{Action, CommandLine, Operation};
 use serde::Serialize;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
 use crate::cli::commands::database::moment::Reached;
-use crate::database::cluster::recover::Recovered;
-use crate::database::manifest::Manifest;
-use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::attachment::Attachment;
-use crate::system::action::task::Task;
-use crate::system::action::{Action, CommandLine, Operation};
-use crate::text::escape;
-use crate::text::format;
 
 /// An action for display.
 #[derive(Serialize)]

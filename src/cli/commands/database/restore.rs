@@ -2,39 +2,40 @@
 
 use std::path::PathBuf;
 
-use crate::app::browsing::Opened;
-use crate::app::choosing::{self, FilterArgs};
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::guarding::{self, TrustedArg};
-use crate::app::passwords;
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
-use crate::browse::path::SnapPath;
-use crate::browse::pipe::with_contents;
-use crate::browse::reading::Reading;
+use config::database::DatabaseSettings;
+use config::environment;
+use config::values::parse_snapshot;
+use context::Context;
+use context::browsing::Opened;
+use context::choosing::{self, FilterArgs};
+use context::exit::{CommandResult, Failure, Outcome};
+use context::guarding::{self, TrustedArg};
+use context::passwords;
+use database::manifest::{self, Manifest};
+use database::restore::Target;
+use database::{caveats, load};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::browse::path::SnapPath;
+use engine::browse::pipe::with_contents;
+use engine::browse::reading::Reading;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::repo::snapshot::choose::describe;
+use engine::repo::snapshot::choose::name::{Base, SnapshotName};
+use engine::repo::snapshot::engine::Engine;
+use engine::sys::file::absolute;
+use engine::text::escape;
+use machine::container::inside::Inside;
+use operations::database_server;
+use recovery::plan::load::Loader;
+use recovery::plan::surroundings::Inherited;
+
 use crate::cli::commands::database::loading::Loading;
 use crate::cli::commands::database::moment::{self, MomentArgs, Reached};
 use crate::cli::commands::database::place::parse_place;
 use crate::cli::commands::database::report::{self, ActionRow};
 use crate::cli::commands::database::{available, databases_of};
-use crate::database::manifest::{self, Manifest};
-use crate::database::restore::Target;
-use crate::database::{caveats, load};
-use crate::plan::load::Loader;
-use crate::plan::surroundings::Inherited;
-use crate::recovery::server;
-use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::snapshot::choose::describe;
-use crate::repo::snapshot::choose::name::{Base, SnapshotName};
-use crate::repo::snapshot::engine::Engine;
-use crate::settings::database::DatabaseSettings;
-use crate::settings::environment;
-use crate::settings::values::parse_snapshot;
-use crate::sys::file::absolute;
-use crate::system::container::inside::Inside;
-use crate::text::escape;
 
 const MANIFEST_MAX_BYTES: u64 = 64 << 20;
 
@@ -225,7 +226,7 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
         // Start a server only if the first action found none; a later failure means that the server died.
         if let Some(why) = rows.first().and_then(|first| first.failed.as_deref())
             && inside.is_none()
-            && server::start_empty(attachment.engine(), why, context)?
+            && database_server::start_empty(attachment.engine(), why, context)?
         {
             rows.iter_mut().for_each(|rows| rows.failed = None);
             failures = loading.execute(&actions, &mut rows);

@@ -10,8 +10,8 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::sys::meta::sparse;
-use crate::text::escape;
+use engine::sys::meta::sparse;
+use engine::text::escape;
 
 /// Minimum hole size compared; smaller holes depend on the file system's block allocation.
 const HOLE_BYTES: u64 = 1 << 20;

@@ -2,23 +2,23 @@
 
 use std::path::{Path, PathBuf};
 
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::repo::open::pin;
+use engine::sys::file::read_bounded;
+use engine::text::table::{Shrink, Table};
+use engine::text::{escape, format};
+use operations::finish::{objectives, system};
+use recovery::drill::due::{Circumstances, EVERY, due, last};
+use recovery::drill::evidence::{self, Read};
+use recovery::drill::record::Drill;
+use recovery::drill::report::{brief, junit, report};
+use recovery::drill::saved::{self, RECORD_MAX_BYTES};
+use recovery::rescue::record::Rehearsal;
 use serde_json::json;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::drill::{Format, ShowArgs, VerifyArgs};
-use crate::drill::due::{Circumstances, EVERY, due, last};
-use crate::drill::evidence::{self, Read};
-use crate::drill::record::Drill;
-use crate::drill::report::{brief, junit, report};
-use crate::drill::saved::{self, RECORD_MAX_BYTES};
-use crate::recovery::finish::{objectives, system};
-use crate::repo::open::pin;
-use crate::rescue::record::Rehearsal;
-use crate::sys::file::read_bounded;
-use crate::text::table::{Shrink, Table};
-use crate::text::{escape, format};
 
 /// Why the rehearsal `one` is due again, if it is. `plan` is the current plan's hash, if known.
 pub fn due_now(context: &Context, drill: &Drill, one: &Rehearsal, plan: Option<&str>) -> Option<String> {

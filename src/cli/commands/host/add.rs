@@ -2,22 +2,23 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure};
-use crate::app::joining::Invitation;
-use crate::app::new_keys::{read_recipients, slot_label};
-use crate::app::rotation;
-use crate::app::{host_key, opening, replicas};
-use crate::base::role::Role;
+use context::Context;
+use context::exit::{CommandResult, Failure};
+use context::joining::Invitation;
+use context::new_keys::{read_recipients, slot_label};
+use context::rotation;
+use context::{host_key, opening, replicas};
+use engine::base::role::Role;
+use engine::crypto::recipients::SlotRecipient;
+use engine::repo::keys::slots::NewSlot;
+use engine::repo::keys::slots::repeat::{self};
+use engine::store::{check_url, directory_of};
+use engine::sys::file::{absolute, atomic_write};
+use engine::text::escape;
+use operations::schedule;
+use operations::status::{fleet, health};
+
 use crate::cli::commands::host::{AddArgs, login};
-use crate::crypto::recipients::SlotRecipient;
-use crate::oversight::{fleet, health};
-use crate::repo::keys::slots::NewSlot;
-use crate::repo::keys::slots::repeat::{self};
-use crate::store::{check_url, directory_of};
-use crate::sys::file::{absolute, atomic_write};
-use crate::text::escape;
-use crate::timers;
 
 pub fn run(args: &AddArgs, context: &Context) -> CommandResult {
     let (host, choice) = (args.host.as_str(), context.repository(None)?);
@@ -80,7 +81,7 @@ pub fn run(args: &AddArgs, context: &Context) -> CommandResult {
              retention = { keep_daily = 14, keep_weekly = 8, keep_monthly = 12 }",
         );
     }
-    if let Some(problem) = timers::uninstalled(context) {
+    if let Some(problem) = schedule::uninstalled(context) {
         context.output.note(&format!("For this machine to watch its hosts, run: {}", problem.command));
     }
     Ok(replicas::ended(context, repository.client()))

@@ -1,20 +1,19 @@
 //! `lifeboat host list`: the roster, with the state of each job.
 
+use context::Context;
+use context::exit::CommandResult;
+use context::opening;
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::text::table::Table;
+use monitoring::health::goals::goals;
+use monitoring::health::knowledge::Knowledge;
+use monitoring::health::picture::{RepositoryHealth, ago, span};
+use monitoring::health::roster::{Entry, State};
+use monitoring::health::screen;
+use monitoring::health::seen::{NO_JOB, Seen};
+use operations::status::health;
 use serde::Serialize;
-
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
-use crate::app::opening;
-use crate::base::role::Role;
-use crate::base::time::Timestamp;
-use crate::health::goals::goals;
-use crate::health::knowledge::Knowledge;
-use crate::health::picture::{RepositoryHealth, ago, span};
-use crate::health::roster::{Entry, State};
-use crate::health::screen;
-use crate::health::seen::{NO_JOB, Seen};
-use crate::oversight::health;
-use crate::text::table::Table;
 
 #[derive(Serialize)]
 struct Row {

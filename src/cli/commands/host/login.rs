@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
-use crate::app::exit::Failure;
+use context::exit::Failure;
+use engine::store::ssh::address::{Protocol, SshAddress};
+use engine::sys::file::read_text;
+use engine::sys::quote;
+
 use crate::cli::commands::host::AddArgs;
-use crate::store::ssh::address::{Protocol, SshAddress};
-use crate::sys::file::read_text;
-use crate::sys::quote;
 
 const KEY_MAX_BYTES: u64 = 16 << 10;
 /// Stands for the key if none was given.

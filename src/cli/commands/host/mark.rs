@@ -1,16 +1,17 @@
 //! `lifeboat host retire`, `pause`, `resume` and `rename`: a maintainer's signed word on whether a job is watched.
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure};
-use crate::app::{opening, replicas};
-use crate::base::role::Role;
+use context::Context;
+use context::exit::{CommandResult, Failure};
+use context::{opening, replicas};
+use engine::base::role::Role;
+use engine::repo::hosts::notes::{self, Body, Deed, Mark};
+use engine::repo::snapshot::twins;
+use engine::text::{escape, format};
+use monitoring::health::roster::{Entry, State, host_name};
+use operations::status::health;
+use support::schema::mistake::nearest;
+
 use crate::cli::commands::host::MarkArgs;
-use crate::health::roster::{Entry, State, host_name};
-use crate::oversight::health;
-use crate::repo::hosts::notes::{self, Body, Deed, Mark};
-use crate::repo::snapshot::twins;
-use crate::schema::mistake::nearest;
-use crate::text::{escape, format};
 
 /// A host, one of the machines that have its name, or one of their jobs.
 struct Subject<'a> {

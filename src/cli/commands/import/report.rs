@@ -1,15 +1,14 @@
 //! How an import reports what became of each snapshot, and how it ends.
 
+use context::Context;
+use context::exit::{CommandResult, Outcome};
+use context::{locks, replicas};
+use engine::base::error_kind::ErrorKind;
+use engine::base::time::Timestamp;
+use engine::remake::import::{self, Fate};
+use engine::repo::open::Repository;
+use engine::text::{escape, format};
 use serde::Serialize;
-
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
-use crate::app::{locks, replicas};
-use crate::base::error_kind::ErrorKind;
-use crate::base::time::Timestamp;
-use crate::remake::import::{self, Fate};
-use crate::repo::open::Repository;
-use crate::text::{escape, format};
 
 /// Maximum number of lost paths printed per snapshot.
 const SHOWN: usize = 10;

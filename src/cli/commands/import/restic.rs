@@ -2,27 +2,28 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::app::choosing::time_options;
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure};
-use crate::app::opening;
-use crate::app::restic::{Request, find, password};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
-use crate::base::time::Timestamp;
+use config::values::{parse_end, parse_time};
+use context::Context;
+use context::choosing::time_options;
+use context::exit::{CommandResult, Failure};
+use context::opening;
+use context::restic::{Request, find, password};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::maintain::repair::lost_packs;
+use engine::remake;
+use engine::remake::import::restic::listing::{Listing, Original};
+use engine::remake::import::restic::{Importer, unreadable};
+use engine::repo::layout::host_for_key;
+use engine::repo::open::Repository;
+use engine::repo::snapshot::choose::name::Filter;
+use engine::sys::clock::SystemClock;
+use engine::sys::file::absolute;
+use engine::sys::{parallel, process};
+use engine::text::{escape, format};
+
 use crate::cli::commands::import::report::{Report, Row};
-use crate::maintain::repair::lost_packs;
-use crate::remake;
-use crate::remake::import::restic::listing::{Listing, Original};
-use crate::remake::import::restic::{Importer, unreadable};
-use crate::repo::layout::host_for_key;
-use crate::repo::open::Repository;
-use crate::repo::snapshot::choose::name::Filter;
-use crate::settings::values::{parse_end, parse_time};
-use crate::sys::clock::SystemClock;
-use crate::sys::file::absolute;
-use crate::sys::{parallel, process};
-use crate::text::{escape, format};
 
 /// Copy the snapshots of a restic repository
 ///

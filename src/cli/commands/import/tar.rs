@@ -4,21 +4,22 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use crate::app::choosing::{own_host, path_of};
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure};
-use crate::app::opening;
-use crate::base::limits;
-use crate::base::role::Role;
-use crate::base::time::{Clock as _, Timestamp};
+use config::values::{parse_host, parse_tag, parse_time};
+use context::Context;
+use context::choosing::{own_host, path_of};
+use context::exit::{CommandResult, Failure};
+use context::opening;
+use engine::base::limits;
+use engine::base::role::Role;
+use engine::base::time::{Clock as _, Timestamp};
+use engine::remake;
+use engine::remake::import::tar::{Archive, import};
+use engine::sys::clock::SystemClock;
+use engine::sys::dialogue::PatientStdin;
+use engine::sys::parallel;
+use engine::text::{escape, format};
+
 use crate::cli::commands::import::report::{Report, Row};
-use crate::remake;
-use crate::remake::import::tar::{Archive, import};
-use crate::settings::values::{parse_host, parse_tag, parse_time};
-use crate::sys::clock::SystemClock;
-use crate::sys::dialogue::PatientStdin;
-use crate::sys::parallel;
-use crate::text::{escape, format};
 
 /// Make a snapshot of a tar archive
 ///

@@ -1,33 +1,33 @@
 //! The commands that change key slots: `lifeboat key add`, `remove`, `rotate` and `passwd`.
 
+use context::Context;
+use context::epochs::lock_epochs;
+use context::exit::{CommandResult, Failure};
+use context::new_keys::{NewPassphraseArgs, read_recipients, slot_label};
+use context::opening::{self, Credentials, open_with, prompts, store};
+use context::replicas;
+use context::rotation;
+use context::secrets::PassphraseSource;
+use engine::base::role::Role;
+use engine::repo::config::Config;
+use engine::repo::early::{self, SigningKeys};
+use engine::repo::hosts::members;
+use engine::repo::hosts::notes::Deed;
+use engine::repo::keys::certificate::ANY_HOST;
+use engine::repo::keys::revoke::revoke;
+use engine::repo::keys::rotate;
+use engine::repo::keys::slots::{NewSlot, change_recipient, check_removable, find_slot, remove_slot, repeat};
+use engine::repo::open::Repository;
+use engine::repo::open::check_fingerprint;
+use engine::repo::open::stores::Expect;
+use engine::repo::snapshot::listing;
+use engine::repo::validity::epoch_store;
+use engine::sys::process;
+use engine::text::{escape, format};
+use operations::kit::{self, Affected};
 use serde::Serialize;
 
-use crate::app::context::Context;
-use crate::app::epochs::lock_epochs;
-use crate::app::exit::{CommandResult, Failure};
-use crate::app::new_keys::{NewPassphraseArgs, read_recipients, slot_label};
-use crate::app::opening::{self, Credentials, open_with, prompts, store};
-use crate::app::replicas;
-use crate::app::rotation;
-use crate::app::secrets::PassphraseSource;
-use crate::base::role::Role;
 use crate::cli::commands::key::{AddArgs, PasswdArgs, RemoveArgs};
-use crate::kit::{self, Affected};
-use crate::repo::config::Config;
-use crate::repo::early::{self, SigningKeys};
-use crate::repo::hosts::members;
-use crate::repo::hosts::notes::Deed;
-use crate::repo::keys::certificate::ANY_HOST;
-use crate::repo::keys::revoke::revoke;
-use crate::repo::keys::rotate;
-use crate::repo::keys::slots::{NewSlot, change_recipient, check_removable, find_slot, remove_slot, repeat};
-use crate::repo::open::Repository;
-use crate::repo::open::check_fingerprint;
-use crate::repo::open::stores::Expect;
-use crate::repo::snapshot::listing;
-use crate::repo::validity::epoch_store;
-use crate::sys::process;
-use crate::text::{escape, format};
 
 #[derive(Serialize)]
 struct Added {

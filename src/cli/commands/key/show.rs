@@ -2,29 +2,29 @@
 
 use std::path::Path;
 
+use context::exit::{CommandResult, Failure, Outcome};
+use context::opening::{self, Credentials, open_with, prompts, store};
+use context::{Context, RepositoryChoice};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::repo::config::{Config, ConfigError};
+use engine::repo::keys::keyring::Keyring;
+use engine::repo::keys::slots::certificates::certificate_of;
+use engine::repo::keys::slots::export::export_text;
+use engine::repo::keys::slots::{SlotInfo, list_slots, slot_kind};
+use engine::repo::open::pin::Known;
+use engine::repo::open::stores::Expect;
+use engine::repo::open::{check_fingerprint, history_dir};
+use engine::repo::validity::epoch_store;
+use engine::store::client::Client;
+use engine::sys::file::create_private;
+use engine::sys::terminal;
+use engine::text::table::{Shrink, Table};
+use engine::text::{escape, format};
 use serde::Serialize;
 
-use crate::app::context::{Context, RepositoryChoice};
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::opening::{self, Credentials, open_with, prompts, store};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
-use crate::base::time::Timestamp;
 use crate::cli::commands::key::{ExportArgs, TrustArgs};
-use crate::repo::config::{Config, ConfigError};
-use crate::repo::keys::keyring::Keyring;
-use crate::repo::keys::slots::certificates::certificate_of;
-use crate::repo::keys::slots::export::export_text;
-use crate::repo::keys::slots::{SlotInfo, list_slots, slot_kind};
-use crate::repo::open::pin::Known;
-use crate::repo::open::stores::Expect;
-use crate::repo::open::{check_fingerprint, history_dir};
-use crate::repo::validity::epoch_store;
-use crate::store::client::Client;
-use crate::sys::file::create_private;
-use crate::sys::terminal;
-use crate::text::table::{Shrink, Table};
-use crate::text::{escape, format};
 
 #[derive(Serialize)]
 struct Slot {

@@ -3,20 +3,21 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
-use crate::app::{locks, opening};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
+use context::Context;
+use context::exit::{CommandResult, Outcome};
+use context::{locks, opening};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::maintain::lock::audit::{self, Cover, PlaceAudit, Question, SnapshotCover};
+use engine::maintain::lock::chosen::ChosenSnapshots;
+use engine::maintain::lock::references::References;
+use engine::maintain::lock::{self, LockError, Place};
+use engine::repo::census::kept::Kept;
+use engine::repo::census::take;
+use engine::text::{escape, format};
+use operations::notify::Activity;
+
 use crate::cli::commands::lock::AuditArgs;
-use crate::maintain::lock::audit::{self, Cover, PlaceAudit, Question, SnapshotCover};
-use crate::maintain::lock::chosen::ChosenSnapshots;
-use crate::maintain::lock::references::References;
-use crate::maintain::lock::{self, LockError, Place};
-use crate::notifying::Activity;
-use crate::repo::census::kept::Kept;
-use crate::repo::census::take;
-use crate::text::{escape, format};
 
 /// Maximum number of objects listed by name.
 const SHOWN: usize = 10;

@@ -3,29 +3,29 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use context::Context;
+use context::exit::{CommandResult, Outcome};
+use context::{locks, opening};
+use engine::base::error_kind::{ErrorKind, chain};
+use engine::base::ids::{PackName, SnapshotId};
+use engine::base::role::Role;
+use engine::maintain::lock::chosen::ChosenSnapshots;
+use engine::maintain::lock::extend::{self, ExtendPlan, Extended, ObjectFailure};
+use engine::maintain::lock::references::References;
+use engine::maintain::lock::versions::{self, HiddenObjects};
+use engine::maintain::lock::{self, LockError, Place, scope};
+use engine::repo::census::kept::Kept;
+use engine::repo::census::take;
+use engine::repo::open::Repository;
+use engine::repo::read::IndexedRepository;
+use engine::repo::snapshot::parse_key;
+use engine::store::key::Key;
+use engine::store::kind::ObjectKind;
+use engine::store::vault::LockPolicy;
+use engine::text::{escape, format};
 use serde::Serialize;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
-use crate::app::{locks, opening};
-use crate::base::error_kind::{ErrorKind, chain};
-use crate::base::ids::{PackName, SnapshotId};
-use crate::base::role::Role;
 use crate::cli::commands::lock::ExtendArgs;
-use crate::maintain::lock::chosen::ChosenSnapshots;
-use crate::maintain::lock::extend::{self, ExtendPlan, Extended, ObjectFailure};
-use crate::maintain::lock::references::References;
-use crate::maintain::lock::versions::{self, HiddenObjects};
-use crate::maintain::lock::{self, LockError, Place, scope};
-use crate::repo::census::kept::Kept;
-use crate::repo::census::take;
-use crate::repo::open::Repository;
-use crate::repo::read::IndexedRepository;
-use crate::repo::snapshot::parse_key;
-use crate::store::key::Key;
-use crate::store::kind::ObjectKind;
-use crate::store::vault::LockPolicy;
-use crate::text::{escape, format};
 
 #[derive(Serialize)]
 struct Row {

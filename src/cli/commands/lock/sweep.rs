@@ -1,24 +1,25 @@
 //! `lifeboat lock sweep`: permanently deletes versions that were hidden long ago.
 
+use context::exit::{CommandResult, Failure, Outcome};
+use context::stranger::Stranger;
+use context::{Context, RepositoryChoice};
+use context::{locks, opening};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::maintain::collect::replicas;
+use engine::maintain::lock::extend::ObjectFailure;
+use engine::maintain::lock::{self, Place};
+use engine::maintain::recover::Request;
+use engine::maintain::recover::history::History;
+use engine::maintain::recover::survey::Survey;
+use engine::maintain::recover::sweep::{self, Ages, SweepPlan, Swept};
+use engine::repo::census::clearance::Revoked;
+use engine::repo::census::take;
+use engine::text::{escape, format};
 use serde::Serialize;
 
-use crate::app::context::{Context, RepositoryChoice};
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::stranger::Stranger;
-use crate::app::{locks, opening};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
 use crate::cli::commands::lock::SweepArgs;
-use crate::maintain::collect::replicas;
-use crate::maintain::lock::extend::ObjectFailure;
-use crate::maintain::lock::{self, Place};
-use crate::maintain::recover::Request;
-use crate::maintain::recover::history::History;
-use crate::maintain::recover::survey::Survey;
-use crate::maintain::recover::sweep::{self, Ages, SweepPlan, Swept};
-use crate::repo::census::clearance::Revoked;
-use crate::repo::census::take;
-use crate::text::{escape, format};
+use crate::cli::commands::recover::{recover_failure, survey_failure};
 
 #[derive(Serialize)]
 struct Row {
@@ -77,13 +78,17 @@ fn sweep_all(
     let stranger = Stranger::with_key_of(context, choice, &repository)?;
     let request =
         Request { pinned: Some(repository.config().fingerprint().to_string()), ..Request::default() };
-    let (survey, _) = Survey::take(History::read(places, None)?, &request, &stranger, &working)?;
+    let (survey, _) =
+        Survey::take(History::read(places, None)?, &request, &stranger, &working).map_err(survey_failure)?;
     let opened = survey.opened.as_ref().ok_or_else(|| refusal("a rotation of the keys is hidden"))?;
-    if let Some(earlier) = sweep::displaced(&survey, opened)?.filter(|_| !args.earlier_repositories) {
+    if let Some(earlier) =
+        sweep::displaced(&survey, opened).map_err(recover_failure)?.filter(|_| !args.earlier_repositories)
+    {
         return Err(refusal(&format!("another repository was here before, with fingerprint {earlier}"))
             .hint("`lifeboat recover` can bring it back; if it is not needed, add --earlier-repositories"));
     }
-    let plans = sweep::plan((&survey, opened), ages, context.clock.now(), &working)?;
+    let plans =
+        sweep::plan((&survey, opened), ages, context.clock.now(), &working).map_err(recover_failure)?;
     if let Some(key) = plans.iter().flat_map(SweepPlan::lost).next() {
         return Err(refusal(&format!("{key} was deleted or overwritten, and may be needed")));
     }
@@ -91,7 +96,15 @@ fn sweep_all(
         survey.history.places.iter().zip(&plans).filter(|(place, _)| place.client.store().vault().is_some());
     let sweep = |(place, plan): (&Place, &SweepPlan)| {
         let foreseen = Swept { versions: plan.versions, bytes: plan.bytes, ..Swept::default() };
-        Ok(row(place, plan, if args.dry_run { foreseen } else { plan.execute(place, &clearance, &working)? }))
+        Ok(row(
+            place,
+            plan,
+            if args.dry_run {
+                foreseen
+            } else {
+                plan.execute(place, &clearance, &working).map_err(recover_failure)?
+            },
+        ))
     };
     let rows = versioned.map(sweep).collect();
     progress.finish();

@@ -1,16 +1,17 @@
 //! `lifeboat notify ack`: ends the reminders of a problem, and closes one that only a person can judge.
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::text::{escape, format};
+use monitoring::health::acknowledged::Acknowledged;
+use monitoring::health::picture::{Health, Problem};
+use monitoring::notify::entry::{Acknowledgement, Entry};
+use monitoring::notify::event::{Action, Event, Outcome as EventOutcome};
+use monitoring::notify::notifier::Notifier;
+use operations::notify::{self, Notifications};
+use operations::status::health;
+
 use crate::cli::commands::notify::{AckArgs, outbox};
-use crate::health::acknowledged::Acknowledged;
-use crate::health::picture::{Health, Problem};
-use crate::notify::entry::{Acknowledgement, Entry};
-use crate::notify::event::{Action, Event, Outcome as EventOutcome};
-use crate::notify::notifier::Notifier;
-use crate::notifying::{self, Notifications};
-use crate::oversight::health;
-use crate::text::{escape, format};
 
 fn tells_of(entry: &Entry, problem: &Problem) -> bool {
     problem.alarms.iter().any(|alarm| alarm.event.key == entry.event.key)
@@ -70,7 +71,7 @@ pub fn run(args: &AckArgs, context: &Context) -> CommandResult {
         Acknowledged::add(&context.state_dir()?, occasion)?;
         for alarm in &problem.alarms {
             let text = format!("{by} has closed this. {}", args.note.as_deref().unwrap_or_default());
-            notifying::await_delivery(
+            notify::await_delivery(
                 context,
                 Ok(notifier.raise(health.end_of(&alarm.event).with_text(text.trim()), &[])?),
             );

@@ -3,21 +3,21 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use context::Context;
+use context::choosing;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::text::table::Table;
+use engine::text::{escape, format};
+use monitoring::notify::entry::{Entry, State};
+use monitoring::notify::error::NotifyError;
+use monitoring::notify::event::{Action, Event, EventId, Outcome as EventOutcome};
+use monitoring::notify::model::Named;
+use monitoring::notify::notifier::Notifier;
+use operations::notify::Notifications;
 use serde::Serialize;
 
-use crate::app::choosing;
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::notify::CallTreeArgs;
-use crate::notify::entry::{Entry, State};
-use crate::notify::error::NotifyError;
-use crate::notify::event::{Action, Event, EventId, Outcome as EventOutcome};
-use crate::notify::model::Named;
-use crate::notify::notifier::Notifier;
-use crate::notifying::Notifications;
-use crate::text::table::Table;
-use crate::text::{escape, format};
 
 /// Interval between two checks for acknowledgements.
 const POLL: Duration = Duration::from_secs(2);
@@ -108,7 +108,7 @@ fn read(notifier: &Notifier<'_>, events: &[(String, EventId)]) -> Result<Vec<Ent
 }
 
 fn answered(contact: &str, id: &EventId, entry: &Entry) -> Answered {
-    let since = |time: crate::base::time::Timestamp| time.seconds - entry.event.time.seconds;
+    let since = |time: engine::base::time::Timestamp| time.seconds - entry.event.time.seconds;
     let reached = entry.deliveries.iter().find(|one| one.state == State::Delivered);
     let ack = entry.acknowledged.first();
     Answered {

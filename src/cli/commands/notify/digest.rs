@@ -1,14 +1,15 @@
 //! `lifeboat notify digest`: one message about all hosts, which `watch` sends daily.
 
-use crate::app::context::Context;
-use crate::app::exit::CommandResult;
+use context::Context;
+use context::exit::CommandResult;
+use engine::text::escape;
+use monitoring::health::digest::digest;
+use monitoring::notify::entry::Entry;
+use monitoring::notify::event::Action;
+use operations::notify::{self, Notifications};
+
 use crate::cli::commands::notify::{DigestArgs, outbox, outcome_of};
 use crate::cli::commands::status;
-use crate::health::digest::digest;
-use crate::notify::entry::Entry;
-use crate::notify::event::Action;
-use crate::notifying::{self, Notifications};
-use crate::text::escape;
 
 pub fn run(args: &DigestArgs, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
@@ -21,7 +22,7 @@ pub fn run(args: &DigestArgs, context: &Context) -> CommandResult {
         return context.output.text(&escape::lines(&format!("{}\n\n{}\n", event.title, event.text)));
     }
     let id = notifier.send(event, Action::Notice, &args.to, None)?;
-    notifying::warn(context, &notifier.run(notifications.directory.wait)?);
+    notify::warn(context, &notifier.run(notifications.directory.wait)?);
     let entry = notifier.status(id.as_str())?;
     if context.output.json {
         outbox::document(context, &entry)?;

@@ -2,19 +2,19 @@
 
 use std::fmt::Write as _;
 
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::text::table::Table;
+use engine::text::zone::Zone;
+use engine::text::{escape, format};
+use monitoring::notify::disabled::Disabled;
+use monitoring::notify::entry::{Delivery, Entry, State};
+use monitoring::notify::error::NotifyError;
+use monitoring::notify::notifier::Notifier;
+use operations::notify::Notifications;
 use serde::Serialize;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
 use crate::cli::commands::notify::{OutboxAction, OutboxArgs};
-use crate::notify::disabled::Disabled;
-use crate::notify::entry::{Delivery, Entry, State};
-use crate::notify::error::NotifyError;
-use crate::notify::notifier::Notifier;
-use crate::notifying::Notifications;
-use crate::text::table::Table;
-use crate::text::zone::Zone;
-use crate::text::{escape, format};
 
 fn event_row(entry: &Entry) -> impl Serialize {
     object! {

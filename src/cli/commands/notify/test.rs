@@ -1,19 +1,19 @@
 //! `lifeboat notify test`: tests whether a channel works.
 
+use context::Context;
+use context::choosing;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::text::escape;
+use engine::text::table::Table;
+use monitoring::notify::channel::{Attempt, Message, Verdict};
+use monitoring::notify::event::{Action, Event, Outcome as EventOutcome};
+use monitoring::notify::model::{Contact, Named};
+use monitoring::notify::template::words;
+use operations::notify::{CliSecrets, Notifications};
 use serde::Serialize;
 
-use crate::app::choosing;
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::notify::TestArgs;
-use crate::notify::channel::{Attempt, Message, Verdict};
-use crate::notify::event::{Action, Event, Outcome as EventOutcome};
-use crate::notify::model::{Contact, Named};
-use crate::notify::template::words;
-use crate::notifying::{CliSecrets, Notifications};
-use crate::text::escape;
-use crate::text::table::Table;
 
 #[derive(Serialize)]
 struct TestResult {
@@ -43,7 +43,7 @@ pub fn run(args: &TestArgs, context: &Context) -> CommandResult {
             let names = directory.names();
             let failure =
                 Failure::usage(format!("there is no channel, contact or group named {}", args.name));
-            let nearest = crate::schema::mistake::nearest(&args.name, names.iter().copied());
+            let nearest = support::schema::mistake::nearest(&args.name, names.iter().copied());
             return Err(match nearest {
                 Some(name) => failure.hint(format!("did you mean {name}?")),
                 None if names.is_empty() => {
@@ -123,7 +123,7 @@ fn attempt(
     let Some(channel) = notifications.directory.channels.get(name) else {
         return answer(false, Some("there is no such channel".into()));
     };
-    let now = crate::base::time::Clock::now(&crate::sys::clock::SystemClock);
+    let now = engine::base::time::Clock::now(&engine::sys::clock::SystemClock);
     let host = choosing::host(context);
     let title = format!("Test from lifeboat on {host}");
     let text = format!("If you can read this, the channel `{name}` works.");

@@ -2,26 +2,27 @@
 
 use std::path::Path;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::operator::People;
-use crate::app::{choosing, guarding, opening};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::operator::People;
+use context::{choosing, guarding, opening};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::repo::open::prefetch::Purpose;
+use engine::text::{escape, format};
+use machine::action::task::Cause;
+use operations::notify::{self, Activity};
+use recovery::plan::apply::context::{Context as RunContext, Options};
+use recovery::plan::apply::predecessors::{self, RepeatedLoads};
+use recovery::plan::apply::record::{Outcome as RunOutcome, RunRecord};
+use recovery::plan::apply::{apply, choose};
+use recovery::plan::artefact::Plan;
+use recovery::plan::explain::{estimate, verdict};
+use recovery::plan::forecast::State;
+use recovery::plan::{explain, saved};
+
 use crate::cli::commands::plan::ApplyArgs;
 use crate::cli::commands::plan::build::of_file;
-use crate::notifying::{self, Activity};
-use crate::plan::apply::context::{Context as RunContext, Options};
-use crate::plan::apply::predecessors::{self, RepeatedLoads};
-use crate::plan::apply::record::{Outcome as RunOutcome, RunRecord};
-use crate::plan::apply::{apply, choose};
-use crate::plan::artefact::Plan;
-use crate::plan::explain::{estimate, verdict};
-use crate::plan::forecast::State;
-use crate::plan::{explain, saved};
-use crate::repo::open::prefetch::Purpose;
-use crate::system::action::task::Cause;
-use crate::text::{escape, format};
 
 /// Runs the command, and sends notifications as for a restore with the plan's name.
 pub fn run(args: &ApplyArgs, context: &Context) -> CommandResult {
@@ -42,7 +43,7 @@ pub fn run(args: &ApplyArgs, context: &Context) -> CommandResult {
     let of_repository = Activity::of_repository("restore", &context.repository(None)?);
     let mut activity = Activity { name: plan.content.name.clone(), ..of_repository };
     activity.fact("plan", plan.short());
-    notifying::reported(context, activity, |activity| {
+    notify::reported(context, activity, |activity| {
         let outcome = execute(args, context, &plan, &options, &mut activity.found)?;
         predecessors::supersede(&state_dir, &plan)?;
         Ok(outcome)

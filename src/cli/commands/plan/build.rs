@@ -2,23 +2,24 @@
 
 use std::path::Path;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::plan_file::read;
-use crate::app::{choosing, guarding, opening};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::plan_file::read;
+use context::{choosing, guarding, opening};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::repo::open::prefetch::Purpose;
+use engine::text::{escape, format};
+use recovery::plan::apply::cut_off::cut_off;
+use recovery::plan::apply::keep::PLANS_KEPT;
+use recovery::plan::apply::record::history;
+use recovery::plan::artefact::{Plan, Step};
+use recovery::plan::build::{Context as BuildContext, build, hash};
+use recovery::plan::explain::{cold, estimate, judgements};
+use recovery::plan::file::model::PlanFile;
+use recovery::plan::saved;
+
 use crate::cli::commands::plan::BuildArgs;
-use crate::plan::apply::cut_off::cut_off;
-use crate::plan::apply::keep::PLANS_KEPT;
-use crate::plan::apply::record::history;
-use crate::plan::artefact::{Plan, Step};
-use crate::plan::build::{Context as BuildContext, build, hash};
-use crate::plan::explain::{cold, estimate, judgements};
-use crate::plan::file::model::PlanFile;
-use crate::plan::saved;
-use crate::repo::open::prefetch::Purpose;
-use crate::text::{escape, format};
 
 pub fn run(args: &BuildArgs, context: &Context) -> CommandResult {
     args.trust.apply(context);

@@ -1,23 +1,24 @@
 //! `lifeboat plan init`: writes a plan file for a snapshot.
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
-use crate::app::system_state::{self, StateName};
-use crate::app::{choosing, opening};
-use crate::base::monitor::Silent;
-use crate::base::role::Role;
-use crate::browse::reading::Reading;
+use context::Context;
+use context::exit::{CommandResult, Outcome};
+use context::system_state::{self, StateName};
+use context::{choosing, opening};
+use engine::base::monitor::Silent;
+use engine::base::role::Role;
+use engine::browse::reading::Reading;
+use engine::repo::layout;
+use engine::repo::open::prefetch::Purpose;
+use engine::repo::snapshot::attachment::KIND_SYSTEM;
+use engine::repo::snapshot::choose::host_of;
+use engine::repo::snapshot::choose::name::{Base, SnapshotName};
+use engine::sys::file::create_private;
+use engine::sys::quote;
+use engine::text::escape;
+use recovery::plan::file::model::TargetKind;
+use recovery::plan::init::{Context as Origin, write};
+
 use crate::cli::commands::plan::InitArgs;
-use crate::plan::file::model::TargetKind;
-use crate::plan::init::{Context as Origin, write};
-use crate::repo::layout;
-use crate::repo::open::prefetch::Purpose;
-use crate::repo::snapshot::attachment::KIND_SYSTEM;
-use crate::repo::snapshot::choose::host_of;
-use crate::repo::snapshot::choose::name::{Base, SnapshotName};
-use crate::sys::file::create_private;
-use crate::sys::quote;
-use crate::text::escape;
 
 pub fn run(args: &InitArgs, context: &Context) -> CommandResult {
     let repository = opening::repository(context, None, Role::Restorer)?;

@@ -2,24 +2,24 @@
 
 use std::path::Path;
 
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::opening;
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::repo::objects::evidence::{EVIDENCE_PREFIX, summarise_ignored};
+use engine::repo::open::Repository;
+use engine::text::table::Table;
+use engine::text::{escape, format};
+use recovery::plan::apply::cut_off::{InterruptedRun, cut_off};
+use recovery::plan::apply::evidence;
+use recovery::plan::apply::record::directory;
+use recovery::plan::apply::record::{self, RunRecord, read_one};
+use recovery::plan::error::PlanError;
 use serde::Serialize;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::opening;
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
 use crate::cli::commands::plan::RunsArgs;
 use crate::cli::commands::plan::apply::summary;
-use crate::plan::apply::cut_off::{InterruptedRun, cut_off};
-use crate::plan::apply::evidence;
-use crate::plan::apply::record::directory;
-use crate::plan::apply::record::{self, RunRecord, read_one};
-use crate::plan::error::PlanError;
-use crate::repo::objects::evidence::{EVIDENCE_PREFIX, summarise_ignored};
-use crate::repo::open::Repository;
-use crate::text::table::Table;
-use crate::text::{escape, format};
 
 /// Position of the `T` in a run's id: `20260412T031500Z-5be1c9d0`.
 const DATE_LEN: usize = 8;

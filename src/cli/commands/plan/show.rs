@@ -1,17 +1,18 @@
 //! `lifeboat plan show`, `diff` and `verify`: show a plan, compare plans, check that a plan is still valid.
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::{guarding, opening};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::{guarding, opening};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::text::escape;
+use engine::text::report::Report;
+use recovery::plan::apply::keep;
+use recovery::plan::disks;
+use recovery::plan::verify::changes;
+use recovery::plan::{explain, saved};
+
 use crate::cli::commands::plan::{DiffArgs, Format, ShowArgs, VerifyArgs, runs};
-use crate::plan::apply::keep;
-use crate::plan::disks;
-use crate::plan::verify::changes;
-use crate::plan::{explain, saved};
-use crate::text::escape;
-use crate::text::report::Report;
 
 pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
     if let Some(run) = args.plan.as_deref().and_then(runs::id_of) {
@@ -53,7 +54,7 @@ pub fn diff(args: &DiffArgs, context: &Context) -> CommandResult {
     let state_dir = context.state_dir()?;
     let find = |name| saved::find(&state_dir, name).map_err(Failure::from);
     let (old, new) = (find(&args.old)?, find(&args.new)?);
-    let found = crate::plan::diff::diff((&old.id, &old.content), (&new.id, &new.content))?;
+    let found = recovery::plan::diff::diff((&old.id, &old.content), (&new.id, &new.content))?;
     if context.output.json {
         return context.output.document(&found);
     }

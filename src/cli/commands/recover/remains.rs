@@ -2,20 +2,20 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use crate::app::context::Context;
-use crate::app::exit::Failure;
-use crate::base::ids::SnapshotId;
-use crate::base::time::Timestamp;
-use crate::maintain::recover::history::History;
-use crate::maintain::recover::plan::Plan;
-use crate::repo::hosts::members::Notes;
-use crate::repo::hosts::notes::{self, Deed};
-use crate::repo::keys::slots;
-use crate::repo::open::Repository;
-use crate::repo::snapshot::listing;
-use crate::store::key::Key;
-use crate::store::kind::ObjectKind;
-use crate::text::{escape, format};
+use context::Context;
+use context::exit::Failure;
+use engine::base::ids::SnapshotId;
+use engine::base::time::Timestamp;
+use engine::maintain::recover::history::History;
+use engine::maintain::recover::plan::Plan;
+use engine::repo::hosts::members::Notes;
+use engine::repo::hosts::notes::{self, Deed};
+use engine::repo::keys::slots;
+use engine::repo::open::Repository;
+use engine::repo::snapshot::listing;
+use engine::store::key::Key;
+use engine::store::kind::ObjectKind;
+use engine::text::{escape, format};
 
 /// Warns of all of it. `clean` is the last time at which the repository is taken to have been untouched.
 pub fn warn(

@@ -2,23 +2,22 @@
 
 use std::time::Duration;
 
+use context::Context;
+use context::exit::{CommandResult, Failure};
+use engine::base::error_kind::ErrorKind;
+use engine::base::time::{Clock as _, Timestamp};
+use engine::maintain::check::report::Severity;
+use engine::maintain::lock::extend::ObjectFailure;
+use engine::maintain::recover::apply::{Copied, Recovered};
+use engine::maintain::recover::history::{Change, Stack};
+use engine::maintain::recover::plan::Plan;
+use engine::maintain::recover::proof::Proof;
+use engine::maintain::recover::revive::GivenUp;
+use engine::store::kind::ObjectKind;
+use engine::store::past;
+use engine::sys::clock::SystemClock;
+use engine::text::{escape, format};
 use serde::Serialize;
-
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure};
-use crate::base::error_kind::ErrorKind;
-use crate::base::time::{Clock as _, Timestamp};
-use crate::maintain::check::report::Severity;
-use crate::maintain::lock::extend::ObjectFailure;
-use crate::maintain::recover::apply::{Copied, Recovered};
-use crate::maintain::recover::history::{Change, Stack};
-use crate::maintain::recover::plan::Plan;
-use crate::maintain::recover::proof::Proof;
-use crate::maintain::recover::revive::GivenUp;
-use crate::store::kind::ObjectKind;
-use crate::store::past;
-use crate::sys::clock::SystemClock;
-use crate::text::{escape, format};
 
 /// Maximum number of lines in a list without `--verbose`.
 const SHOWN: usize = 10;

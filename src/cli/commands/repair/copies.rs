@@ -4,19 +4,19 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use context::Context;
+use context::exit::Failure;
+use context::{opening, replicas};
+use engine::maintain::replicas::heal::heal;
+use engine::repo::config::site::{Site, recognise};
+use engine::repo::keys::slots::removal;
+use engine::repo::objects::{aside, spare};
+use engine::repo::open::Repository;
+use engine::store::key::Key;
+use engine::store::replicas::FillContext;
+use engine::store::replicas::compare::Depth;
 
-use crate::app::context::Context;
-use crate::app::exit::Failure;
-use crate::app::{opening, replicas};
 use crate::cli::commands::replica::status;
-use crate::maintain::replicas::heal::heal;
-use crate::repo::config::site::{Site, recognise};
-use crate::repo::keys::slots::removal;
-use crate::repo::objects::{aside, spare};
-use crate::repo::open::Repository;
-use crate::store::key::Key;
-use crate::store::replicas::FillContext;
-use crate::store::replicas::compare::Depth;
 
 #[derive(Default)]
 pub struct Copies {

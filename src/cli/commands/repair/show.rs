@@ -1,13 +1,14 @@
 //! Human-readable output of `lifeboat repair`: its plan, and what it has done.
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
+use context::Context;
+use context::exit::{CommandResult, Outcome};
+use engine::maintain::check::report::{CheckReport, Finding, Severity};
+use engine::maintain::repair::RepairReport;
+use engine::repo::remedy::Remedy;
+use engine::text::{escape, format};
+
 use crate::cli::commands::check::mending;
 use crate::cli::commands::repair::copies::Copies;
-use crate::maintain::check::report::{CheckReport, Finding, Severity};
-use crate::maintain::repair::RepairReport;
-use crate::repo::remedy::Remedy;
-use crate::text::{escape, format};
 
 /// Maximum number of findings that are listed; `check` lists all.
 const SHOWN: usize = 20;

@@ -2,16 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use crate::app::browsing::remember_damage;
-use crate::app::context::Context;
-use crate::app::exit::Failure;
+use context::Context;
+use context::browsing::remember_damage;
+use context::exit::Failure;
+use engine::maintain::check::report::CheckReport;
+use engine::maintain::collect::error::CollectError;
+use engine::maintain::sides::mend::{MendReport, Reach};
+use engine::repo::open::Repository;
+use engine::store::key::Key;
+
 use crate::cli::commands::check::mending;
 use crate::cli::commands::repair::Args;
-use crate::maintain::check::report::CheckReport;
-use crate::maintain::collect::error::CollectError;
-use crate::maintain::sides::mend::{MendReport, Reach};
-use crate::repo::open::Repository;
-use crate::store::key::Key;
 
 /// Mends the objects of `plan`, and as many others as `args` ask for.
 pub fn repair(

@@ -1,24 +1,23 @@
 //! `lifeboat repair --snapshots`: replaces damaged snapshots with what is left of them.
 
+use context::Context;
+use context::exit::Failure;
+use engine::base::error_kind::ErrorKind;
+use engine::base::ids::SnapshotId;
+use engine::base::monitor::Event;
+use engine::browse::reading::Reading;
+use engine::remake;
+use engine::remake::error::RemakeError;
+use engine::remake::rebuild::Losses;
+use engine::remake::salvage::Salvager;
+use engine::repo::census::protections;
+use engine::repo::open::Repository;
+use engine::repo::remedy::Remedy;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::choose::{SnapshotList, describe};
+use engine::sys::parallel;
+use engine::text::{escape, format};
 use serde::Serialize;
-
-use crate::app::context::Context;
-use crate::app::exit::Failure;
-use crate::base::error_kind::ErrorKind;
-use crate::base::ids::SnapshotId;
-use crate::base::monitor::Event;
-use crate::browse::reading::Reading;
-use crate::remake;
-use crate::remake::error::RemakeError;
-use crate::remake::rebuild::Losses;
-use crate::remake::salvage::Salvager;
-use crate::repo::census::protections;
-use crate::repo::open::Repository;
-use crate::repo::remedy::Remedy;
-use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::choose::{SnapshotList, describe};
-use crate::sys::parallel;
-use crate::text::{escape, format};
 
 /// Maximum number of lost paths printed per snapshot.
 const SHOWN: usize = 20;

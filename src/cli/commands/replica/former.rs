@@ -1,15 +1,16 @@
 //! `lifeboat replica add`, `heal` and `verify`: former names of what `sync` and `status` do, with documents
 //! and exit statuses of their own.
 
-use crate::app::context::{Context, RepositoryChoice};
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::opening;
-use crate::base::error_kind::ErrorKind;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::opening;
+use context::{Context, RepositoryChoice};
+use engine::base::error_kind::ErrorKind;
+use engine::store::replicas::compare::Depth;
+use engine::store::replicas::spec::{self, PRIMARY, ReplicaSpec, Role};
+use engine::text::escape;
+use monitoring::health::record::Figures;
+
 use crate::cli::commands::replica::{SyncArgs, status, sync};
-use crate::health::record::Figures;
-use crate::store::replicas::compare::Depth;
-use crate::store::replicas::spec::{self, PRIMARY, ReplicaSpec, Role};
-use crate::text::escape;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct AddArgs {

@@ -2,20 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::{opening, replicas};
-use crate::base::error_kind::ErrorKind;
-use crate::base::hex;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::{opening, replicas};
+use engine::base::error_kind::ErrorKind;
+use engine::base::hex;
+use engine::crypto::derive::random_bytes;
+use engine::repo::census::clearance::{Clearance, Redundant};
+use engine::store::client::Client;
+use engine::store::key::Key;
+use engine::store::kind::ObjectKind;
+use engine::store::replicas::compare::{Compared, Comparison, Depth};
+use engine::store::replicas::spec;
+use engine::text::{escape, format};
+
 use crate::cli::commands::replica::{RemoveArgs, status};
-use crate::crypto::derive::random_bytes;
-use crate::repo::census::clearance::{Clearance, Redundant};
-use crate::store::client::Client;
-use crate::store::key::Key;
-use crate::store::kind::ObjectKind;
-use crate::store::replicas::compare::{Compared, Comparison, Depth};
-use crate::store::replicas::spec;
-use crate::text::{escape, format};
 
 pub fn run(args: &RemoveArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
@@ -135,7 +136,7 @@ fn refuse_alias(client: &Client, at: usize, single: &Client) -> Result<(), Failu
         copy => Some(copy.map(|_| other)),
     };
     let alias = others.find_map(look);
-    crate::store::probe::remove(single, &probe)?;
+    engine::store::probe::remove(single, &probe)?;
     let alias = alias.transpose()?;
     alias.map_or(Ok(()), |other| {
         let (name, other) = (&members[at].spec.name, &members[other].spec.name);

@@ -1,24 +1,23 @@
 //! `lifeboat replica list` and `status`: the replicas as configured, and their actual state.
 
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::{opening, replicas};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::maintain::needs;
+use engine::maintain::needs::Needs;
+use engine::maintain::replicas::heal;
+use engine::repo::census::clearance::Clearance;
+use engine::repo::census::kept::Need;
+use engine::store::client::Client;
+use engine::store::replicas::compare::{Compared, Comparison, Depth};
+use engine::store::replicas::spec::ReplicaSpec;
+use engine::store::replicas::status::ReplicaState;
+use engine::text::table::Table;
+use engine::text::{escape, format};
+use monitoring::health::record::{Figures, Replica};
 use serde::Serialize;
-
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::{opening, replicas};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
-use crate::health::record::{Figures, Replica};
-use crate::maintain::needs;
-use crate::maintain::needs::Needs;
-use crate::maintain::replicas::heal;
-use crate::repo::census::clearance::Clearance;
-use crate::repo::census::kept::Need;
-use crate::store::client::Client;
-use crate::store::replicas::compare::{Compared, Comparison, Depth};
-use crate::store::replicas::spec::ReplicaSpec;
-use crate::store::replicas::status::ReplicaState;
-use crate::text::table::Table;
-use crate::text::{escape, format};
 
 /// Maximum number of objects listed per category in text output.
 const NAMED: usize = 5;

@@ -2,32 +2,32 @@
 
 use std::collections::BTreeSet;
 
+use context::exit::{CommandResult, Failure, Outcome};
+use context::{Context, RepositoryChoice};
+use context::{disks, rotation};
+use context::{opening, replicas};
+use engine::base::error_kind::{ErrorKind, chain};
+use engine::base::monitor::Event;
+use engine::base::role::Role;
+use engine::maintain::needs;
+use engine::maintain::replicas::catch_up;
+use engine::maintain::replicas::heal::{Healed, heal};
+use engine::repo::census::clearance::Clearance;
+use engine::repo::keys::slots::removal;
+use engine::repo::objects::spare;
+use engine::repo::open::stores::Expect;
+use engine::repo::open::stores::load_config;
+use engine::store::client::Client;
+use engine::store::key::Key;
+use engine::store::replicas::compare::{Compared, Depth};
+use engine::store::replicas::status::ReplicaState;
+use engine::store::replicas::{DEEP_ADVICE, FillContext, Filled};
+use engine::text::{escape, format};
+use monitoring::health::record::{Figures, Replica};
+use operations::status::rotation::expect_mounted;
 use serde::Serialize;
 
-use crate::app::context::{Context, RepositoryChoice};
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::{disks, rotation};
-use crate::app::{opening, replicas};
-use crate::base::error_kind::{ErrorKind, chain};
-use crate::base::monitor::Event;
-use crate::base::role::Role;
 use crate::cli::commands::replica::{SyncArgs, status};
-use crate::health::record::{Figures, Replica};
-use crate::maintain::needs;
-use crate::maintain::replicas::catch_up;
-use crate::maintain::replicas::heal::{Healed, heal};
-use crate::oversight::rotation::expect_mounted;
-use crate::repo::census::clearance::Clearance;
-use crate::repo::keys::slots::removal;
-use crate::repo::objects::spare;
-use crate::repo::open::stores::Expect;
-use crate::repo::open::stores::load_config;
-use crate::store::client::Client;
-use crate::store::key::Key;
-use crate::store::replicas::compare::{Compared, Depth};
-use crate::store::replicas::status::ReplicaState;
-use crate::store::replicas::{DEEP_ADVICE, FillContext, Filled};
-use crate::text::{escape, format};
 
 /// The result of syncing one replica.
 #[derive(Serialize)]

@@ -6,19 +6,20 @@
 
 use std::path::PathBuf;
 
-use crate::app::context::Context;
-use crate::app::exit::Failure;
-use crate::base::error_kind::ErrorKind;
-use crate::base::ids::SnapshotId;
-use crate::browse::reading::Reading;
+use context::Context;
+use context::exit::Failure;
+use engine::base::error_kind::ErrorKind;
+use engine::base::ids::SnapshotId;
+use engine::browse::reading::Reading;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::choose::name::Base;
+use engine::repo::snapshot::choose::{SnapshotList, describe, series};
+use engine::restore::earlier::journal;
+use engine::restore::repository::RepositorySource;
+use engine::restore::source::Source as _;
+use engine::sys::file::remove_if_present;
+
 use crate::cli::commands::restore::{Args, options};
-use crate::repo::snapshot::Snapshot;
-use crate::repo::snapshot::choose::name::Base;
-use crate::repo::snapshot::choose::{SnapshotList, describe, series};
-use crate::restore::earlier::journal;
-use crate::restore::repository::RepositorySource;
-use crate::restore::source::Source as _;
-use crate::sys::file::remove_if_present;
 
 /// Journals of interrupted restores, each with its snapshot.
 pub type Begun = Vec<(SnapshotId, PathBuf)>;

@@ -3,30 +3,31 @@
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
-use crate::app::browsing::{followed, remember_met};
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::guarding;
-use crate::app::hints::DAMAGE_HINT;
-use crate::app::operator::People;
-use crate::base::error_kind::ErrorKind;
-use crate::browse::error::BrowseError;
-use crate::browse::reading::Reading;
-use crate::browse::row::kind_word;
+use context::Context;
+use context::browsing::{followed, remember_met};
+use context::exit::{CommandResult, Failure, Outcome};
+use context::guarding;
+use context::hints::DAMAGE_HINT;
+use context::operator::People;
+use engine::base::error_kind::ErrorKind;
+use engine::browse::error::BrowseError;
+use engine::browse::reading::Reading;
+use engine::browse::row::kind_word;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::tree::{Entry, EntryKind};
+use engine::restore::cold::warming::warm;
+use engine::restore::cold::{self, ColdCounts};
+use engine::restore::device::{DeviceError, Differences, Lost, Target, Watch};
+use engine::restore::error::RestoreError;
+use engine::restore::guard::Guards;
+use engine::restore::guard::trust::{Consent, Trust};
+use engine::restore::repository::RepositorySource;
+use engine::sys::error::show_path;
+use engine::text::{escape, format};
+use recovery::plan::apply::context::Operator as _;
+use recovery::plan::disks::{Candidate, identity_of, signatures};
+
 use crate::cli::commands::restore::Args;
-use crate::plan::apply::context::Operator as _;
-use crate::plan::disks::{Candidate, identity_of, signatures};
-use crate::repo::snapshot::Snapshot;
-use crate::repo::tree::{Entry, EntryKind};
-use crate::restore::cold::warming::warm;
-use crate::restore::cold::{self, ColdCounts};
-use crate::restore::device::{DeviceError, Differences, Lost, Target, Watch};
-use crate::restore::error::RestoreError;
-use crate::restore::guard::Guards;
-use crate::restore::guard::trust::{Consent, Trust};
-use crate::restore::repository::RepositorySource;
-use crate::sys::error::show_path;
-use crate::text::{escape, format};
 
 /// How many lost ranges the text names.
 const RANGES_NAMED: usize = 5;

@@ -2,13 +2,14 @@
 
 use std::path::Path;
 
-use crate::app::context::Context;
-use crate::app::exit::Failure;
-use crate::base::error_kind::ErrorKind;
+use context::Context;
+use context::exit::Failure;
+use engine::base::error_kind::ErrorKind;
+use engine::restore::plan::RestorePlan;
+use engine::sys::terminal;
+use engine::text::{escape, format};
+
 use crate::cli::commands::restore::Args;
-use crate::restore::plan::RestorePlan;
-use crate::sys::terminal;
-use crate::text::{escape, format};
 
 const NAMED_MAX: usize = 10;
 

@@ -4,16 +4,16 @@ use std::fmt::Write as _;
 use std::io;
 use std::time::Duration;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
-use crate::app::hints::DAMAGE_HINT;
-use crate::app::replicas::WithReplicas;
-use crate::restore::databases::in_use;
-use crate::restore::plan::RestorePlan;
-use crate::restore::plan::items::Action;
-use crate::restore::summary::{Failure as Failed, RestoreSummary};
-use crate::store::replicas::status::SetState;
-use crate::text::{escape, format};
+use context::Context;
+use context::exit::{CommandResult, Outcome};
+use context::hints::DAMAGE_HINT;
+use context::replicas::WithReplicas;
+use engine::restore::databases::in_use;
+use engine::restore::plan::RestorePlan;
+use engine::restore::plan::items::Action;
+use engine::restore::summary::{Failure as Failed, RestoreSummary};
+use engine::store::replicas::status::SetState;
+use engine::text::{escape, format};
 
 /// Maximum number of failures printed as text; the JSON document lists them all.
 const FAILURES_LISTED_MAX: usize = 50;

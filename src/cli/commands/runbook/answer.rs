@@ -5,24 +5,25 @@
 
 use std::path::PathBuf;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::operator::operator;
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
-use crate::base::time::Clock as _;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::operator::operator;
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::base::time::Clock as _;
+use engine::sys::clock::SystemClock;
+use engine::sys::file::read_bounded;
+use engine::sys::journal::Journal;
+use engine::text::escape;
+use operations::notify::{Notifications, announce};
+use operations::runbook::close_questions;
+use recovery::runbook::answer::{find_step, judge, leave};
+use recovery::runbook::error::RunbookError;
+use recovery::runbook::record::{Answer, FileEvidence, OperatorAction, Record, RunEnd};
+use recovery::runbook::runs::{Read, Runs};
+
 use crate::cli::commands::runbook::archive::archive;
 use crate::cli::commands::runbook::status::of_repository;
-use crate::notifying::{Notifications, announce};
-use crate::recovery::services::close_questions;
-use crate::runbook::answer::{find_step, judge, leave};
-use crate::runbook::error::RunbookError;
-use crate::runbook::record::{Answer, FileEvidence, OperatorAction, Record, RunEnd};
-use crate::runbook::runs::{Read, Runs};
-use crate::sys::clock::SystemClock;
-use crate::sys::file::read_bounded;
-use crate::sys::journal::Journal;
-use crate::text::escape;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ApproveArgs {
@@ -150,7 +151,7 @@ pub fn abort(args: &AbortArgs, context: &Context) -> CommandResult {
 fn settle_evidence(context: &Context, runs: &Runs, run: &str, read: &Read) {
     let Ok(Some(archive)) = archive(context, Role::Maintainer) else { return };
     let now = context.clock.now();
-    let mut journal_sync = crate::runbook::evidence::JournalSync::new(
+    let mut journal_sync = recovery::runbook::evidence::JournalSync::new(
         archive.clone(),
         run,
         &runs.journal(run),

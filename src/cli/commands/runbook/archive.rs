@@ -1,17 +1,17 @@
 //! A run's use of the repository, which stores its evidence and the claims on runbooks.
 
-use crate::app::context::Context;
-use crate::app::exit::Failure;
-use crate::app::{choosing, opening};
-use crate::base::role::Role;
-use crate::runbook::claims::Claim;
-use crate::runbook::error::RunbookError;
-use crate::runbook::evidence::Archive;
-use crate::runbook::record::{Header, Record};
-use crate::runbook::runs::Runs;
-use crate::sys::file::absolute;
-use crate::sys::home::is_url;
-use crate::text::escape;
+use context::Context;
+use context::exit::Failure;
+use context::{choosing, opening};
+use engine::base::role::Role;
+use engine::sys::file::absolute;
+use engine::sys::home::is_url;
+use engine::text::escape;
+use recovery::runbook::claims::Claim;
+use recovery::runbook::error::RunbookError;
+use recovery::runbook::evidence::Archive;
+use recovery::runbook::record::{Header, Record};
+use recovery::runbook::runs::Runs;
 
 /// Options that `run` and `resume` share.
 #[derive(Clone, Debug, Default, clap::Args)]

@@ -5,13 +5,28 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use crate::app::choosing;
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::operator::operator;
-use crate::base::error_kind::ErrorKind;
-use crate::base::monitor::Interrupt;
-use crate::base::time::Clock as _;
+use context::Context;
+use context::choosing;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::operator::operator;
+use engine::base::error_kind::ErrorKind;
+use engine::base::monitor::Interrupt;
+use engine::base::time::Clock as _;
+use engine::repo::objects::evidence::EvidenceError;
+use engine::sys::clock::SystemClock;
+use engine::sys::journal::Journal;
+use engine::text::escape;
+use operations::notify;
+use operations::notify::announce::{self, Announcer};
+use operations::runbook::CliServices;
+use recovery::runbook::engine::{Context as RunContext, Reached, execute};
+use recovery::runbook::error::RunbookError;
+use recovery::runbook::evidence::{Archive, JournalSync};
+use recovery::runbook::record::{Header, Mode, RunEnd, SCHEMA};
+use recovery::runbook::runs::{Runs, new_id};
+use recovery::runbook::state::RunState;
+use recovery::runbook::{library, lint, read};
+
 use crate::cli::commands::runbook::archive::{
     ExecutionArgs, archive_of_run, claim, passed_over_here, remember_repository,
 };
@@ -19,20 +34,6 @@ use crate::cli::commands::runbook::library::{DirArgs, dir};
 use crate::cli::commands::runbook::prepare::{dry_run, inputs};
 use crate::cli::commands::runbook::view::{View, listen, waiting_lines};
 use crate::cli::values::{Words, one_of};
-use crate::notifying;
-use crate::notifying::announce::{self, Announcer};
-use crate::recovery::services::CliServices;
-use crate::repo::objects::evidence::EvidenceError;
-use crate::runbook::engine::{Context as RunContext, Reached, execute};
-use crate::runbook::error::RunbookError;
-use crate::runbook::evidence::{Archive, JournalSync};
-use crate::runbook::record::{Header, Mode, RunEnd, SCHEMA};
-use crate::runbook::runs::{Runs, new_id};
-use crate::runbook::state::RunState;
-use crate::runbook::{library, lint, read};
-use crate::sys::clock::SystemClock;
-use crate::sys::journal::Journal;
-use crate::text::escape;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct RunArgs {
@@ -130,7 +131,7 @@ pub fn go(
     remember_repository(context, runs, &run)?;
     let services = CliServices::open(context, runs)?;
     let activity = announce::activity(context, &state);
-    notifying::begun(context, &activity);
+    notify::begun(context, &activity);
     announce::raise_again(context, &activity, &state);
     let mut announcer = Announcer::begin(context, &activity, &state)?;
     let view = View::begin(&context.output, &state);
@@ -187,7 +188,7 @@ fn exchange_messages(
     inbox: &std::path::Path,
     mut announcer: Option<&mut Announcer>,
 ) {
-    use crate::runbook::services::Watcher as _;
+    use recovery::runbook::services::Watcher as _;
     if !services.has_channels() {
         return;
     }
@@ -211,7 +212,7 @@ fn exchange_messages(
 
 /// Copies the journal to the repository and fetches answers from there until the run is over.
 fn copy(mut journal_sync: JournalSync, view: &View, interrupt: &Interrupt, over: &AtomicBool) {
-    use crate::runbook::services::Watcher as _;
+    use recovery::runbook::services::Watcher as _;
     let mut has_problems = false;
     loop {
         let is_over = over.load(Ordering::Acquire);
@@ -253,7 +254,7 @@ fn conclude(context: &Context, state: &RunState, reached: Reached) -> CommandRes
     let failed: Vec<&str> = state
         .order
         .iter()
-        .filter(|path| state.ended(path) == Some(crate::runbook::record::StepEnd::Failed))
+        .filter(|path| state.ended(path) == Some(recovery::runbook::record::StepEnd::Failed))
         .map(String::as_str)
         .collect();
     if context.output.json {

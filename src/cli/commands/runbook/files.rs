@@ -2,19 +2,20 @@
 
 use std::path::Path;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::published::Row;
-use crate::app::{choosing, opening};
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
-use crate::base::saved;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::published::Row;
+use context::{choosing, opening};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::base::saved;
+use engine::repo::objects::evidence::EvidenceError;
+use engine::repo::open::Repository;
+use engine::sys::file::{atomic_write, create_private_dir};
+use engine::text::{escape, format};
+use recovery::runbook::{library, lint};
+
 use crate::cli::commands::runbook::library::{DirArgs, NamesArgs, dir};
-use crate::repo::objects::evidence::EvidenceError;
-use crate::repo::open::Repository;
-use crate::runbook::{library, lint};
-use crate::sys::file::{atomic_write, create_private_dir};
-use crate::text::{escape, format};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct FetchArgs {

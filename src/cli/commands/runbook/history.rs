@@ -1,16 +1,16 @@
 //! `runbook history`: lists runs.
 
+use context::Context;
+use context::exit::{CommandResult, Outcome};
+use engine::base::time::Timestamp;
+use engine::text::format;
+use engine::text::table::Table;
+use recovery::runbook::runs::{Read, Runs};
+use recovery::runbook::state::between;
 use serde::Serialize;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
-use crate::base::time::Timestamp;
 use crate::cli::commands::runbook::archive::needed_archive;
 use crate::cli::commands::runbook::status::of_repository;
-use crate::runbook::runs::{Read, Runs};
-use crate::runbook::state::between;
-use crate::text::format;
-use crate::text::table::Table;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct HistoryArgs {

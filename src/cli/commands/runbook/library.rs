@@ -3,26 +3,25 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use config::environment::Base;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::sys::file::{create_private_dir, read_bounded};
+use engine::text::table::Table;
+use engine::text::{escape, format};
+use operations::notify::people::people;
+use operations::runbook;
+use recovery::runbook::error::RunbookError;
+use recovery::runbook::model::Runbook;
+use recovery::runbook::runs::Runs;
+use recovery::runbook::show::{Format, on_paper, show as render};
+use recovery::runbook::templates::{STARTERS, starter};
+use recovery::runbook::{library, lint, read};
 use serde::Serialize;
+use support::schema::mistake::{Mistake, in_order};
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
 use crate::cli::values::{Words, one_of};
-use crate::notifying::people::people;
-use crate::recovery::services;
-use crate::runbook::error::RunbookError;
-use crate::runbook::model::Runbook;
-use crate::runbook::runs::Runs;
-use crate::runbook::show::{Format, on_paper, show as render};
-use crate::runbook::templates::{STARTERS, starter};
-use crate::runbook::{library, lint, read};
-use crate::schema::mistake::{Mistake, in_order};
-use crate::settings;
-use crate::settings::environment::Base;
-use crate::sys::file::{create_private_dir, read_bounded};
-use crate::text::table::Table;
-use crate::text::{escape, format};
 
 /// Option for the directory of the runbooks.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -77,7 +76,7 @@ pub fn dir(args: &DirArgs, context: &Context) -> Result<PathBuf, Failure> {
     if let Some(dir) = &args.dir {
         return Ok(dir.clone());
     }
-    let beside = settings::locate(context.global.config.as_deref(), &context.environment);
+    let beside = config::locate(context.global.config.as_deref(), &context.environment);
     let base = beside.as_deref().and_then(Path::parent).map(Path::to_owned);
     let own = context.environment.base(Base::Configuration);
     let base = base.or(own).ok_or_else(|| {
@@ -108,7 +107,7 @@ fn chosen(names: &[String], dir: &Path) -> Result<Vec<(String, PathBuf)>, Failur
 fn known(dir: &Path, context: &Context) -> lint::Context {
     let jobs = context.settings().ok().filter(|settings| !settings.job.is_empty());
     let jobs = jobs.map(|settings| settings.job.keys().cloned().collect::<BTreeSet<String>>());
-    lint::Context { runbooks: library::texts(dir), jobs, recipients: services::recipients(context) }
+    lint::Context { runbooks: library::texts(dir), jobs, recipients: runbook::recipients(context) }
 }
 
 pub fn init(args: &InitArgs, context: &Context) -> CommandResult {
@@ -131,7 +130,7 @@ pub fn init(args: &InitArgs, context: &Context) -> CommandResult {
     let (mut written, mut kept) = (Vec::new(), Vec::new());
     for starter in wanted {
         let path = dir.join(format!("{}.toml", starter.name));
-        match crate::sys::file::create_private(&path, starter.text.as_bytes()) {
+        match engine::sys::file::create_private(&path, starter.text.as_bytes()) {
             Ok(()) => written.push(path),
             Err(_) if path.exists() => kept.push(path),
             Err(error) => return Err(error.into()),

@@ -2,16 +2,16 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::recovery::services::grants;
-use crate::runbook::answer::find_step;
-use crate::runbook::link::Links;
-use crate::runbook::runs::Runs;
-use crate::runbook::serve::{Context as ServerContext, serve as serve_links};
-use crate::sys::clock::SystemClock;
-use crate::sys::file::create_private_dir;
-use crate::text::escape;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::sys::clock::SystemClock;
+use engine::sys::file::create_private_dir;
+use engine::text::escape;
+use operations::runbook::grants;
+use recovery::runbook::answer::find_step;
+use recovery::runbook::link::Links;
+use recovery::runbook::runs::Runs;
+use recovery::runbook::serve::{Context as ServerContext, serve as serve_links};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct LinkArgs {
@@ -26,7 +26,7 @@ pub struct LinkArgs {
     pub whose: String,
     /// How long they are valid
     #[arg(long, value_name = "DURATION", default_value = "8h",
-          value_parser = crate::settings::values::parse_duration)]
+          value_parser = config::values::parse_duration)]
     pub within: std::time::Duration,
     /// The URL of the server (default: that of the running server)
     #[arg(long, value_name = "BASE_URL", value_parser = parse_base_url)]

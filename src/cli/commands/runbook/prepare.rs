@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use context::Context;
+use context::exit::{CommandResult, Failure};
+use engine::text::escape;
+use recovery::runbook::engine::plan;
+use recovery::runbook::model::Runbook;
+use recovery::runbook::read;
+use recovery::runbook::record::Header;
 use serde_json::Value;
-
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure};
-use crate::runbook::engine::plan;
-use crate::runbook::model::Runbook;
-use crate::runbook::read;
-use crate::runbook::record::Header;
-use crate::text::escape;
 
 /// Collects the inputs from the command line, and prompts for missing ones if `may_ask`.
 pub fn inputs(

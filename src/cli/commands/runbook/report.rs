@@ -2,17 +2,18 @@
 
 use std::path::PathBuf;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::sys::journal;
+use recovery::runbook::read;
+use recovery::runbook::report::{Report, document, report};
+use recovery::runbook::runs::{Runs, understand};
+
 use crate::cli::commands::runbook::archive::needed_archive;
 use crate::cli::commands::runbook::library::deliver;
 use crate::cli::commands::runbook::resume::warn_of;
 use crate::cli::commands::runbook::status::find;
-use crate::runbook::read;
-use crate::runbook::report::{Report, document, report};
-use crate::runbook::runs::{Runs, understand};
-use crate::sys::journal;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ReportArgs {

@@ -2,26 +2,27 @@
 
 use std::collections::BTreeMap;
 
-use crate::app::choosing;
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure};
-use crate::app::operator::operator;
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
+use context::Context;
+use context::choosing;
+use context::exit::{CommandResult, Failure};
+use context::operator::operator;
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::repo::keys::certificate::Certificate;
+use engine::sys::journal;
+use engine::text::escape;
+use engine::text::format::counted;
+use recovery::runbook::answer::{find_step, judge, leave};
+use recovery::runbook::evidence::{Archive, Fetched};
+use recovery::runbook::library;
+use recovery::runbook::record::{Answer, Header, OperatorAction, Record};
+use recovery::runbook::runs::{Runs, understand};
+
 use crate::cli::commands::runbook::archive::{
     ExecutionArgs, archive, archive_of_run, claim, expect_same_repository,
 };
 use crate::cli::commands::runbook::begin::go;
 use crate::cli::commands::runbook::library::{DirArgs, dir};
-use crate::repo::keys::certificate::Certificate;
-use crate::runbook::answer::{find_step, judge, leave};
-use crate::runbook::evidence::{Archive, Fetched};
-use crate::runbook::library;
-use crate::runbook::record::{Answer, Header, OperatorAction, Record};
-use crate::runbook::runs::{Runs, understand};
-use crate::sys::journal;
-use crate::text::escape;
-use crate::text::format::counted;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ResumeArgs {

@@ -3,24 +3,24 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::role::Role;
+use engine::base::time::Clock as _;
+use engine::sys::clock::SystemClock;
+use engine::sys::journal;
+use engine::text::{escape, format};
+use recovery::runbook::error::RunbookError;
+use recovery::runbook::record::Entry;
+use recovery::runbook::report::line;
+use recovery::runbook::runs::{Read, Runs, understand};
+use recovery::runbook::services::Watcher as _;
+use recovery::runbook::state::{Progress, RunState, between};
 use serde::Serialize;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::role::Role;
-use crate::base::time::Clock as _;
 use crate::cli::commands::runbook::archive::archive;
 use crate::cli::commands::runbook::resume::warn_of;
 use crate::cli::commands::runbook::view::{View, waiting_lines};
-use crate::runbook::error::RunbookError;
-use crate::runbook::record::Entry;
-use crate::runbook::report::line;
-use crate::runbook::runs::{Read, Runs, understand};
-use crate::runbook::services::Watcher as _;
-use crate::runbook::state::{Progress, RunState, between};
-use crate::sys::clock::SystemClock;
-use crate::sys::journal;
-use crate::text::{escape, format};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct StatusArgs {
@@ -103,7 +103,7 @@ fn text_of(run: &str, state: &RunState, is_active: bool) -> String {
     let mut text = format!(
         "{run}  {}{}, {} after it began\n  {} by {} on {}{}\n",
         if is_cut_off { "unfinished" } else { state.word() },
-        if state.header.mode == crate::runbook::record::Mode::Drill { " (drill)" } else { "" },
+        if state.header.mode == recovery::runbook::record::Mode::Drill { " (drill)" } else { "" },
         format::duration(between(state.began, end)),
         state.header.runbook,
         escape::text(&state.operator),

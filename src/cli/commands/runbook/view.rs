@@ -10,21 +10,20 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use context::output::Output;
+use engine::base::time::{Clock as _, Timestamp};
+use engine::sys::clock::SystemClock;
+use engine::sys::status_line::{self, StatusLine};
+use engine::sys::terminal;
+use engine::text::{escape, format};
+use operations::runbook::commands_for;
+use recovery::runbook::answer::{find_step, judge, leave};
+use recovery::runbook::record::{Answer, Entry, OperatorAction, Record};
+use recovery::runbook::report::line;
+use recovery::runbook::runs::Runs;
+use recovery::runbook::services::Watcher;
+use recovery::runbook::state::{Progress, RunState, between};
 use unicode_width::UnicodeWidthStr as _;
-
-use crate::app::output::Output;
-use crate::base::time::{Clock as _, Timestamp};
-use crate::recovery::services::commands_for;
-use crate::runbook::answer::{find_step, judge, leave};
-use crate::runbook::record::{Answer, Entry, OperatorAction, Record};
-use crate::runbook::report::line;
-use crate::runbook::runs::Runs;
-use crate::runbook::services::Watcher;
-use crate::runbook::state::{Progress, RunState, between};
-use crate::sys::clock::SystemClock;
-use crate::sys::status_line::{self, StatusLine};
-use crate::sys::terminal;
-use crate::text::{escape, format};
 
 pub struct View {
     output: Output,

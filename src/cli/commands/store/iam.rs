@@ -6,14 +6,13 @@
 //!
 //! Amazon limits the length of a policy, so a role that may touch most kinds of object is denied the others instead.
 
+use engine::base::role::Role;
+use engine::repo::keys::rights;
+use engine::store::kind::ObjectKind;
+use engine::store::rights::{Act, Grant};
+use engine::store::s3::maker::Maker;
+use engine::store::vault::LockMode;
 use serde_json::{Value, json};
-
-use crate::base::role::Role;
-use crate::repo::keys::rights;
-use crate::store::kind::ObjectKind;
-use crate::store::rights::{Act, Grant};
-use crate::store::s3::maker::Maker;
-use crate::store::vault::LockMode;
 
 /// The locks that a role may set: in this mode or in any, and for so many days.
 pub type Locks = (Option<LockMode>, u64);
@@ -145,12 +144,12 @@ impl Bucket<'_> {
 
 #[cfg(test)]
 mod tests {
+    use engine::base::role::Role;
+    use engine::store::s3::maker::Maker;
+    use engine::store::vault::LockMode;
     use serde_json::Value;
 
     use super::Bucket;
-    use crate::base::role::Role;
-    use crate::store::s3::maker::Maker;
-    use crate::store::vault::LockMode;
 
     fn locked(name: &str, prefix: &'static str) -> Bucket<'static> {
         Bucket {

@@ -3,13 +3,12 @@
 //! A lifecycle rule selects objects by one prefix, and cannot exclude any. Packs of trees begin with one
 //! hexadecimal digit, so each of the other fifteen gets a rule.
 
+use context::Context;
+use context::exit::{CommandResult, Failure};
+use engine::base::limits::META_PACK_DIGIT;
+use engine::store::kind::ObjectKind;
+use engine::store::place;
 use serde_json::{Value, json};
-
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure};
-use crate::base::limits::META_PACK_DIGIT;
-use crate::store::kind::ObjectKind;
-use crate::store::place;
 
 const CLASSES: [&str; 6] =
     ["STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR", "GLACIER", "DEEP_ARCHIVE"];

@@ -2,21 +2,21 @@
 
 use std::sync::Arc;
 
+use context::Context;
+use context::exit::{CommandResult, Failure};
+use engine::base::error_kind::{ErrorKind, chain};
+use engine::base::role::Role;
+use engine::repo::config::Config;
+use engine::store::client::Client;
+use engine::store::place;
+use engine::store::s3::S3Store;
+use engine::store::s3::maker::Maker;
+use engine::store::s3::options::S3Options;
+use engine::text::escape::shell;
 use serde_json::{Value, json};
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure};
-use crate::base::error_kind::{ErrorKind, chain};
-use crate::base::role::Role;
 use crate::cli::commands::store::PolicyArgs;
 use crate::cli::commands::store::iam::{Bucket, Locks};
-use crate::repo::config::Config;
-use crate::store::client::Client;
-use crate::store::place;
-use crate::store::s3::S3Store;
-use crate::store::s3::maker::Maker;
-use crate::store::s3::options::S3Options;
-use crate::text::escape::shell;
 
 /// The most characters, without blanks, that Amazon takes in all inline policies of a user.
 const INLINE_MAX: usize = 2048;

@@ -1,20 +1,20 @@
 //! `lifeboat store probe`: whether a repository would be safe in a store.
 
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use engine::base::error_kind::ErrorKind;
+use engine::store;
+use engine::store::client::Client;
+use engine::store::error::StoreError;
+use engine::store::place;
+use engine::store::probe::{self, Finding, Property};
+use engine::store::s3::S3Store;
+use engine::store::s3::features::{Extra, Features};
+use engine::text::table::Table;
+use engine::text::{escape, format};
 use serde::Serialize;
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::store::ProbeArgs;
-use crate::store;
-use crate::store::client::Client;
-use crate::store::error::StoreError;
-use crate::store::place;
-use crate::store::probe::{self, Finding, Property};
-use crate::store::s3::S3Store;
-use crate::store::s3::features::{Extra, Features};
-use crate::text::table::Table;
-use crate::text::{escape, format};
 
 /// The findings about a store.
 #[derive(Debug)]

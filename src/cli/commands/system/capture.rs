@@ -5,21 +5,21 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use clap::builder::{OsStringValueParser, TypedValueParser};
+use config::values::parse_duration;
+use context::Context;
+use context::choosing::FilterArgs;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::system_state::{self, StateName, parse_state};
+use engine::base::error_kind::ErrorKind;
+use engine::sys::file::atomic_write;
+use engine::text::report::{Body, Report};
+use engine::text::{escape, format};
+use machine::diff::{Change, Difference, Severity, diff};
+use machine::model::Outcome as SectionOutcome;
 use serde_json::json;
 
-use crate::app::choosing::FilterArgs;
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::system_state::{self, StateName, parse_state};
-use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::system::{Format, print_result};
 use crate::cli::system_report::Section;
-use crate::settings::values::parse_duration;
-use crate::sys::file::atomic_write;
-use crate::system::diff::{Change, Difference, Severity, diff};
-use crate::system::model::Outcome as SectionOutcome;
-use crate::text::report::{Body, Report};
-use crate::text::{escape, format};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct CaptureArgs {

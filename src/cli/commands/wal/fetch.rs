@@ -6,19 +6,19 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::guarding::TrustedArg;
-use crate::app::opening;
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
-use crate::repo::wal::authors::Reader;
-use crate::repo::wal::fetch::{Spool, fetch};
-use crate::repo::wal::local::system_of;
-use crate::repo::wal::name::File;
-use crate::repo::wal::push::Configured;
-use crate::setup::archiver;
-use crate::sys::file::absolute;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::guarding::TrustedArg;
+use context::opening;
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::repo::wal::authors::Reader;
+use engine::repo::wal::fetch::{Spool, fetch};
+use engine::repo::wal::local::system_of;
+use engine::repo::wal::name::File;
+use engine::repo::wal::push::Configured;
+use engine::sys::file::absolute;
+use operations::setup::archiver;
 
 /// The status that makes the server give up.
 pub const FATAL: u8 = 200;

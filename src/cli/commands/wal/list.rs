@@ -1,19 +1,18 @@
 //! `lifeboat wal list`: how far recoveries of each cluster reach.
 
+use context::Context;
+use context::exit::{CommandResult, Outcome};
+use context::opening;
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::repo::snapshot::choose::SnapshotList;
+use engine::repo::wal::base::{Base, spans};
+use engine::repo::wal::log::Log;
+use engine::repo::wal::window::reach;
+use engine::text::table::Table;
+use engine::text::{escape, format};
 use serde::Serialize;
-
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Outcome};
-use crate::app::opening;
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
-use crate::base::time::Timestamp;
-use crate::repo::snapshot::choose::SnapshotList;
-use crate::repo::wal::base::{Base, spans};
-use crate::repo::wal::log::Log;
-use crate::repo::wal::window::reach;
-use crate::text::table::Table;
-use crate::text::{escape, format};
 
 /// Show the archived WAL of each cluster: from when to when it can be recovered, and its gaps
 ///

@@ -3,21 +3,20 @@
 use std::path::PathBuf;
 
 use bytes::Bytes;
-
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::{opening, replicas};
-use crate::base::role::Role;
-use crate::database::cluster::backlog;
-use crate::repo::open::Repository;
-use crate::repo::wal::PREFIX;
-use crate::repo::wal::known::Pushed;
-use crate::repo::wal::push::{self, Configured, Receipts};
-use crate::settings::values::parse_size;
-use crate::setup::archiver;
-use crate::store::error::StoreError;
-use crate::store::key::Key;
-use crate::text::escape;
+use config::values::parse_size;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::{opening, replicas};
+use database::cluster::backlog;
+use engine::base::role::Role;
+use engine::repo::open::Repository;
+use engine::repo::wal::PREFIX;
+use engine::repo::wal::known::Pushed;
+use engine::repo::wal::push::{self, Configured, Receipts};
+use engine::store::error::StoreError;
+use engine::store::key::Key;
+use engine::text::escape;
+use operations::setup::archiver;
 
 /// Store a WAL file: PostgreSQL's archive_command
 ///

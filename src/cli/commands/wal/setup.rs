@@ -3,26 +3,25 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use config::database::DatabaseSettings;
+use config::model::JobSettings;
+use config::values::parse_duration;
+use context::Context;
+use context::exit::{CommandResult, Failure, Outcome};
+use context::opening;
+use database::client::Source;
+use database::cluster::archiver::{Archiving, FOREIGN, POSITION, statement};
+use database::cluster::home::Home;
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::repo::open::Repository;
+use engine::repo::wal::local::system_of;
+use engine::repo::wal::log::{end_of, is_stored};
+use engine::repo::wal::name::Lsn;
+use engine::text::escape;
+use operations::backup::databases;
+use operations::setup::archiver::{self, failed};
 use serde::Serialize;
-
-use crate::app::context::Context;
-use crate::app::exit::{CommandResult, Failure, Outcome};
-use crate::app::opening;
-use crate::base::error_kind::ErrorKind;
-use crate::base::role::Role;
-use crate::database::client::Source;
-use crate::database::cluster::archiver::{Archiving, FOREIGN, POSITION, statement};
-use crate::database::cluster::home::Home;
-use crate::job::databases;
-use crate::repo::open::Repository;
-use crate::repo::wal::local::system_of;
-use crate::repo::wal::log::{end_of, is_stored};
-use crate::repo::wal::name::Lsn;
-use crate::settings::database::DatabaseSettings;
-use crate::settings::model::JobSettings;
-use crate::settings::values::parse_duration;
-use crate::setup::archiver::{self, failed};
-use crate::text::escape;
 
 const RELOAD: &str = "SELECT pg_reload_conf();";
 /// The pause between two looks for the segment.

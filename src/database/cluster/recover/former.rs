@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
-use crate::database::cluster::configuration::{self, Configuration};
-use crate::database::cluster::recover::place::{names, remove};
-use crate::database::cluster::recover::site::{AUTO, Site};
-use crate::database::manifest::layout::ConfigurationPaths;
-use crate::system::action::recovery::Purpose;
+use machine::action::recovery::Purpose;
+
+use crate::cluster::configuration::{self, Configuration};
+use crate::cluster::recover::place::{names, remove};
+use crate::cluster::recover::site::{AUTO, Site};
+use crate::manifest::layout::ConfigurationPaths;
 
 /// The values of such settings may hold a password.
 const SECRET: [&str; 5] = ["conninfo", "command", "password", "secret", "key"];

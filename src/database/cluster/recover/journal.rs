@@ -6,10 +6,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::database::cluster::recover::place::{ASIDE, Place, exists, remove};
-use crate::database::error::{LoadError, cannot};
-use crate::sys::exact_path::ExactPath;
-use crate::sys::owner::Owner;
+use engine::sys::exact_path::ExactPath;
+use engine::sys::owner::Owner;
+
+use crate::cluster::recover::place::{ASIDE, Place, exists, remove};
+use crate::error::{LoadError, cannot};
 
 pub const VERSION: &str = "PG_VERSION";
 /// In the stage of the data directory: the journal, and the links that the old cluster gets.

@@ -10,11 +10,12 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, lchown, symlink};
 use std::path::{Path, PathBuf};
 
-use crate::database::error::{LoadError, cannot};
-use crate::database::manifest::layout::UNSAVED;
-use crate::sys::owner::Owner;
-use crate::sys::process;
-use crate::sys::stat::Stat;
+use engine::sys::owner::Owner;
+use engine::sys::process;
+use engine::sys::stat::Stat;
+
+use crate::error::{LoadError, cannot};
+use crate::manifest::layout::UNSAVED;
 
 const STAGE: &str = "lifeboat-restore";
 pub const ASIDE: &str = "replaced-";

@@ -15,26 +15,27 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::thread;
 
-use crate::base::monitor::Event;
-use crate::database::cluster::recover::Supply;
-use crate::database::cluster::recover::fetch::{Fetched, link_tablespace, write};
-use crate::database::cluster::recover::place::{names, remove};
-use crate::database::cluster::recover::server::{ASK, FATAL, NOT_ARCHIVED, Run, Server};
-use crate::database::cluster::recover::site::Site;
-use crate::database::error::{LoadError, cannot};
-use crate::database::manifest::layout::UNSAVED;
-use crate::repo::wal::authors::Reader;
-use crate::repo::wal::base::Span;
-use crate::repo::wal::control::{Control, Limits};
-use crate::repo::wal::error::WalError;
-use crate::repo::wal::log::Log;
-use crate::repo::wal::name::{File, Lsn, Stored, history_name};
-use crate::repo::wal::records::Header;
-use crate::repo::wal::stream::{Stretch, in_order};
-use crate::repo::wal::tablespace::Hidden;
-use crate::repo::wal::watch::{Needs, Watch};
-use crate::sys::owner::Owner;
-use crate::system::action::recovery::{Purpose, Replay};
+use engine::base::monitor::Event;
+use engine::repo::wal::authors::Reader;
+use engine::repo::wal::base::Span;
+use engine::repo::wal::control::{Control, Limits};
+use engine::repo::wal::error::WalError;
+use engine::repo::wal::log::Log;
+use engine::repo::wal::name::{File, Lsn, Stored, history_name};
+use engine::repo::wal::records::Header;
+use engine::repo::wal::stream::{Stretch, in_order};
+use engine::repo::wal::tablespace::Hidden;
+use engine::repo::wal::watch::{Needs, Watch};
+use engine::sys::owner::Owner;
+use machine::action::recovery::{Purpose, Replay};
+
+use crate::cluster::recover::Supply;
+use crate::cluster::recover::fetch::{Fetched, link_tablespace, write};
+use crate::cluster::recover::place::{names, remove};
+use crate::cluster::recover::server::{ASK, FATAL, NOT_ARCHIVED, Run, Server};
+use crate::cluster::recover::site::Site;
+use crate::error::{LoadError, cannot};
+use crate::manifest::layout::UNSAVED;
 
 /// Segments that wait on disk for the server.
 const AHEAD: usize = 2;

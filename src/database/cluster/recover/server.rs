@@ -5,21 +5,22 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::base::error_kind::{ErrorKind, chain};
-use crate::database::cluster::recover::Supply;
-use crate::database::error::LoadError;
-use crate::database::manifest::layout::Layout;
-use crate::database::throwaway::image::Image;
-use crate::sys::command::{Cut, Input, Invocation};
-use crate::sys::dialogue::Dialogue;
-use crate::sys::meta::owners::{Owners, account};
-use crate::sys::owner::Owner;
-use crate::sys::process;
-use crate::system::action::CommandLine;
-use crate::system::action::recovery::{Purpose, Recovery};
-use crate::system::action::task::Cause;
-use crate::system::container::Runtime;
-use crate::system::script::script;
+use engine::base::error_kind::{ErrorKind, chain};
+use engine::sys::command::{Cut, Input, Invocation};
+use engine::sys::dialogue::Dialogue;
+use engine::sys::meta::owners::{Owners, account};
+use engine::sys::owner::Owner;
+use engine::sys::process;
+use machine::action::CommandLine;
+use machine::action::recovery::{Purpose, Recovery};
+use machine::action::task::Cause;
+use machine::container::Runtime;
+use machine::script;
+
+use crate::cluster::recover::Supply;
+use crate::error::LoadError;
+use crate::manifest::layout::Layout;
+use crate::throwaway::image::Image;
 
 const OPENED: &str = "/proc/self/fd/5";
 const AS_OWNER: &str = script!("server/as_owner.sh");

@@ -8,19 +8,20 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::database::cluster::configuration::{self, Configuration, Reader, names_place};
-use crate::database::cluster::recover::Supply;
-use crate::database::cluster::recover::fetch::{Fetched, write};
-use crate::database::cluster::recover::place::{exists, make_private, make_way, names, remove, with_suffix};
-use crate::database::cluster::recover::replay::{ORIGINS, Replayed, origins_setting};
-use crate::database::cluster::recover::site::{AUTO, Site};
-use crate::database::error::{LoadError, cannot};
-use crate::database::manifest::layout::{ConfigurationPaths, joined};
-use crate::repo::wal::name::File;
-use crate::sys::file::sync_file_system;
-use crate::sys::process;
-use crate::system::action::recovery::Purpose;
-use crate::text::{escape, format};
+use engine::repo::wal::name::File;
+use engine::sys::file::sync_file_system;
+use engine::sys::process;
+use engine::text::{escape, format};
+use machine::action::recovery::Purpose;
+
+use crate::cluster::configuration::{self, Configuration, Reader, names_place};
+use crate::cluster::recover::Supply;
+use crate::cluster::recover::fetch::{Fetched, write};
+use crate::cluster::recover::place::{exists, make_private, make_way, names, remove, with_suffix};
+use crate::cluster::recover::replay::{ORIGINS, Replayed, origins_setting};
+use crate::cluster::recover::site::{AUTO, Site};
+use crate::error::{LoadError, cannot};
+use crate::manifest::layout::{ConfigurationPaths, joined};
 
 /// PostgreSQL's default for the number of replication origins.
 const ORIGINS_USUAL: u64 = 10;

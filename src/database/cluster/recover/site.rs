@@ -7,14 +7,15 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
-use crate::base::error_kind::ErrorKind;
-use crate::database::cluster::recover::place::{Place, real, remove};
-use crate::database::cluster::recover::{Supply, journal};
-use crate::database::error::{LoadError, cannot};
-use crate::database::manifest::layout::{Layout, TABLESPACES};
-use crate::sys::owner::Owner;
-use crate::system::action::recovery::{Occupant, Recovery};
-use crate::text::escape::path as shown;
+use engine::base::error_kind::ErrorKind;
+use engine::sys::owner::Owner;
+use engine::text::escape::path as shown;
+use machine::action::recovery::{Occupant, Recovery};
+
+use crate::cluster::recover::place::{Place, real, remove};
+use crate::cluster::recover::{Supply, journal};
+use crate::error::{LoadError, cannot};
+use crate::manifest::layout::{Layout, TABLESPACES};
 
 pub const AUTO: &str = "postgresql.auto.conf";
 pub const LOG: &str = "pg_wal";

@@ -8,18 +8,19 @@ use std::fs;
 use std::net::TcpListener;
 use std::path::Path;
 
-use crate::database::cluster::configuration::{self, names_place};
-use crate::database::cluster::recover::Recovered;
-use crate::database::cluster::recover::place::remove;
-use crate::database::cluster::recover::replay::secluded;
-use crate::database::cluster::recover::server::{NOT_ARCHIVED, Server};
-use crate::database::cluster::recover::settings::Settled;
-use crate::database::cluster::recover::site::{AUTO, Site};
-use crate::repo::snapshot::attachment::Attachment;
-use crate::sys::process;
-use crate::sys::quote::printed;
-use crate::system::action::recovery::Purpose;
-use crate::text::escape;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::sys::process;
+use engine::sys::quote::printed;
+use engine::text::escape;
+use machine::action::recovery::Purpose;
+
+use crate::cluster::configuration::{self, names_place};
+use crate::cluster::recover::Recovered;
+use crate::cluster::recover::place::remove;
+use crate::cluster::recover::replay::secluded;
+use crate::cluster::recover::server::{NOT_ARCHIVED, Server};
+use crate::cluster::recover::settings::Settled;
+use crate::cluster::recover::site::{AUTO, Site};
 
 const PORT: u16 = 5432;
 const SOCKETS: &str = "unix_socket_directories";

@@ -7,13 +7,14 @@ use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::PathBuf;
 
-use crate::database::cluster::recover::journal::{Move, VERSION, WORK, journal, undo};
-use crate::database::cluster::recover::place::{Place, exists, names, relink, remove};
-use crate::database::cluster::recover::site::{LOG, Site};
-use crate::database::error::{LoadError, cannot};
-use crate::database::manifest::layout::moved;
-use crate::sys::exact_path::ExactPath;
-use crate::sys::file::{sync_dir, sync_file_system};
+use engine::sys::exact_path::ExactPath;
+use engine::sys::file::{sync_dir, sync_file_system};
+
+use crate::cluster::recover::journal::{Move, VERSION, WORK, journal, undo};
+use crate::cluster::recover::place::{Place, exists, names, relink, remove};
+use crate::cluster::recover::site::{LOG, Site};
+use crate::error::{LoadError, cannot};
+use crate::manifest::layout::moved;
 
 /// Gives the new cluster its final links, and drops the places of tablespaces that the log has dropped.
 fn finish_links(site: &mut Site<'_>) -> Result<(), LoadError> {

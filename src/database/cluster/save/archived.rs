@@ -8,16 +8,16 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use engine::repo::snapshot::attachment::{Attachment, ContributeError, Objection};
+use engine::repo::wal::base::{APART, ARCHIVER};
+use engine::repo::wal::name::{Lsn, segment_name};
 use zeroize::Zeroizing;
 
-use crate::database::client::fault;
-use crate::database::cluster::archiver::{self, ADDRESSES, Archiving, DIRECTORY, KEY};
-use crate::database::cluster::configuration::Reader as _;
-use crate::database::cluster::save::{Extent, Saving};
-use crate::database::postgres::session::literal;
-use crate::repo::snapshot::attachment::{Attachment, ContributeError, Objection};
-use crate::repo::wal::base::{APART, ARCHIVER};
-use crate::repo::wal::name::{Lsn, segment_name};
+use crate::client::fault;
+use crate::cluster::archiver::{self, ADDRESSES, Archiving, DIRECTORY, KEY};
+use crate::cluster::configuration::Reader as _;
+use crate::cluster::save::{Extent, Saving};
+use crate::postgres::session::literal;
 
 const LOG: &str = "the archived WAL";
 /// How long the archiver may store nothing at all; longer than a quiet primary keeps a segment.

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use engine::repo::snapshot::attachment::ContributeError;
+use machine::container::inside::Found;
 use serde::Deserialize;
 
-use crate::database::manifest::layout::{ConfigurationPaths, Layout, Tablespace};
-use crate::database::postgres::session::Session;
-use crate::repo::snapshot::attachment::ContributeError;
-use crate::system::container::inside::Found;
+use crate::manifest::layout::{ConfigurationPaths, Layout, Tablespace};
+use crate::postgres::session::Session;
 
 /// A role that is no superuser is not shown the settings that name files.
 const QUERY: &str = "SELECT json_build_object('version', current_setting('server_version'), \

@@ -10,25 +10,25 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
+use engine::base::error_kind::chain;
+use engine::repo::snapshot::attachment::{AttachedFile, ContributeError};
+use engine::repo::wal::base::{self, DAMAGED};
+use engine::repo::wal::control::Control;
+use engine::repo::wal::name::Lsn;
+use engine::sys::dir::DirHandle;
+use engine::sys::error::{SysError, show_path};
+use engine::sys::file::read_bounded;
+use engine::sys::stat::{FileKind, Stat};
 use serde::Deserialize;
 
-use crate::base::error_kind::chain;
-use crate::database::client::{fault, file};
-use crate::database::cluster::PLACE;
-use crate::database::cluster::save::log::{HeldLog, put_bytes};
-use crate::database::cluster::save::pages::{Checked, Relation};
-use crate::database::cluster::save::{Extent, Saving, manual};
-use crate::database::manifest::Manifest;
-use crate::database::manifest::layout::{DATA, TABLESPACES, Tablespace, UNSAVED, joined};
-use crate::database::postgres::session::literal;
-use crate::repo::snapshot::attachment::{AttachedFile, ContributeError};
-use crate::repo::wal::base::{self, DAMAGED};
-use crate::repo::wal::control::Control;
-use crate::repo::wal::name::Lsn;
-use crate::sys::dir::DirHandle;
-use crate::sys::error::{SysError, show_path};
-use crate::sys::file::read_bounded;
-use crate::sys::stat::{FileKind, Stat};
+use crate::client::{fault, file};
+use crate::cluster::PLACE;
+use crate::cluster::save::log::{HeldLog, put_bytes};
+use crate::cluster::save::pages::{Checked, Relation};
+use crate::cluster::save::{Extent, Saving, manual};
+use crate::manifest::Manifest;
+use crate::manifest::layout::{DATA, TABLESPACES, Tablespace, UNSAVED, joined};
+use crate::postgres::session::literal;
 
 /// Directories whose contents the server clears or makes anew.
 const EMPTIED: [&str; 8] = [

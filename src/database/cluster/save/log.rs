@@ -7,15 +7,16 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use crate::database::client::fault;
-use crate::database::cluster::save::Saving;
-use crate::database::manifest::layout::DATA;
-use crate::repo::snapshot::attachment::{ContributeError, Fill, Sink};
-use crate::repo::wal::name::{File, Lsn};
-use crate::repo::wal::object::FILE_MAX_BYTES;
-use crate::repo::wal::records::Header;
-use crate::sys::file::read_bounded;
-use crate::sys::stat::{FileKind, Stat};
+use engine::repo::snapshot::attachment::{ContributeError, Fill, Sink};
+use engine::repo::wal::name::{File, Lsn};
+use engine::repo::wal::object::FILE_MAX_BYTES;
+use engine::repo::wal::records::Header;
+use engine::sys::file::read_bounded;
+use engine::sys::stat::{FileKind, Stat};
+
+use crate::client::fault;
+use crate::cluster::save::Saving;
+use crate::manifest::layout::DATA;
 
 /// The time between two looks for finished segments.
 const LOOK: Duration = Duration::from_secs(5);

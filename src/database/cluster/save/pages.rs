@@ -9,11 +9,12 @@ use std::os::unix::fs::FileExt as _;
 use std::thread;
 use std::time::Duration;
 
-use crate::database::cluster::save::facts::Facts;
-use crate::repo::snapshot::attachment::Fill;
-use crate::repo::wal::name::Lsn;
-use crate::repo::wal::page;
-use crate::sys::file::read_onto;
+use engine::repo::snapshot::attachment::Fill;
+use engine::repo::wal::name::Lsn;
+use engine::repo::wal::page;
+use engine::sys::file::read_onto;
+
+use crate::cluster::save::facts::Facts;
 
 /// Time for a write to end. Only the first damaged pages of a file get it.
 const PAUSE: Duration = Duration::from_millis(100);

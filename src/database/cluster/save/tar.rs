@@ -6,16 +6,16 @@ use std::io::{self, Read, Write as _};
 use std::path::Path;
 use std::thread;
 
+use engine::repo::snapshot::attachment::{Attachment, ContributeError};
 use zeroize::Zeroizing;
 
-use crate::database::client::{fault, file};
-use crate::database::cluster::TAR;
-use crate::database::cluster::archiver::{DIRECTORY, KEY};
-use crate::database::cluster::save::{Extent, Saving, manual};
-use crate::database::manifest::Manifest;
-use crate::database::postgres::{connection, with_secrets};
-use crate::database::produced::Produced;
-use crate::repo::snapshot::attachment::{Attachment, ContributeError};
+use crate::client::{fault, file};
+use crate::cluster::TAR;
+use crate::cluster::archiver::{DIRECTORY, KEY};
+use crate::cluster::save::{Extent, Saving, manual};
+use crate::manifest::Manifest;
+use crate::postgres::{connection, with_secrets};
+use crate::produced::Produced;
 
 const FILE: &str = "base.tar";
 const PIECE_BYTES: usize = 64 << 10;

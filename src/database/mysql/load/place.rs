@@ -1,15 +1,16 @@
 //! The steps that move loaded tables into place.
 
-use crate::database::mysql::catalogue::{foreign_keys, identifier, is};
-use crate::database::mysql::load::{FORCED, GENERATED, has_marker};
-use crate::database::mysql::staging::{LOADED, PLACED};
-use crate::database::mysql::{literal, quoted};
-use crate::database::restore::{Restore, Stages};
-use crate::repo::snapshot::attachment::AttachedFile;
-use crate::system::action::task::Task;
-use crate::system::action::through::Through;
-use crate::system::action::{Action, CommandLine, Stdin};
-use crate::system::script::script;
+use engine::repo::snapshot::attachment::AttachedFile;
+use machine::action::task::Task;
+use machine::action::through::Through;
+use machine::action::{Action, CommandLine, Stdin};
+use machine::script;
+
+use crate::mysql::catalogue::{foreign_keys, identifier, is};
+use crate::mysql::load::{FORCED, GENERATED, has_marker};
+use crate::mysql::staging::{LOADED, PLACED};
+use crate::mysql::{literal, quoted};
+use crate::restore::{Restore, Stages};
 
 /// Runs the statements that a query returns, and fails at a timeout or a missing privilege.
 const WAIT: &str = script!("wait.sh");

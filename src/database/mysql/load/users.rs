@@ -1,11 +1,12 @@
 //! Restores the users of a dump, and those grants that concern what is being restored.
 
-use crate::database::mysql::needed_users::SERVER_ID;
-use crate::database::mysql::quoted;
-use crate::database::restore::{Restore, Stages};
-use crate::repo::snapshot::attachment::AttachedFile;
-use crate::system::action::through::{Scope, Through};
-use crate::system::action::{CommandLine, Stdout};
+use engine::repo::snapshot::attachment::AttachedFile;
+use machine::action::through::{Scope, Through};
+use machine::action::{CommandLine, Stdout};
+
+use crate::mysql::needed_users::SERVER_ID;
+use crate::mysql::quoted;
+use crate::restore::{Restore, Stages};
 
 impl Restore<'_> {
     /// The commands that restore users and grants. A copy under another name gets none of its original's, and the

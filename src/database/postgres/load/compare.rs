@@ -6,17 +6,18 @@
 //! A large database is first read over several connections, and held against the backup's own checksums. Only if that
 //! finds a difference does the rest run, which names it.
 
-use crate::database::manifest::Database;
-use crate::database::postgres::load::{DIRECT, JOBS, LEAVE_OUT, ROWS, TABLES, WAY, major};
-use crate::database::postgres::records;
-use crate::database::postgres::records::POSTGRES_TABLES;
-use crate::database::postgres::roles::literal;
-use crate::database::restore::{Restore, Stages};
-use crate::repo::snapshot::attachment::AttachedFile;
-use crate::system::action::contents::Format;
-use crate::system::action::task::{DIFFERS, Task};
-use crate::system::action::{Action, CommandLine, Stdout};
-use crate::system::script::script;
+use engine::repo::snapshot::attachment::AttachedFile;
+use machine::action::contents::Format;
+use machine::action::task::{DIFFERS, Task};
+use machine::action::{Action, CommandLine, Stdout};
+use machine::script;
+
+use crate::manifest::Database;
+use crate::postgres::load::{DIRECT, JOBS, LEAVE_OUT, ROWS, TABLES, WAY, major};
+use crate::postgres::records;
+use crate::postgres::records::POSTGRES_TABLES;
+use crate::postgres::roles::literal;
+use crate::restore::{Restore, Stages};
 
 /// PostgreSQL before this version wrote floating-point numbers in another way than any later one can.
 const EXACT: u32 = 12;

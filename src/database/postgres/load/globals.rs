@@ -1,13 +1,14 @@
 //! The actions for what belongs to a whole PostgreSQL server: roles and tablespaces.
 
-use crate::database::postgres::load::{COMMON, DESCRIBE, MAKE_ROLES, flag};
-use crate::database::postgres::roles::KEPT;
-use crate::database::restore::Restore;
-use crate::repo::snapshot::attachment::AttachedFile;
-use crate::system::action::task::Task;
-use crate::system::action::through::{Origin, Through};
-use crate::system::action::{Action, CommandLine, Stdout};
-use crate::system::script::script;
+use engine::repo::snapshot::attachment::AttachedFile;
+use machine::action::task::Task;
+use machine::action::through::{Origin, Through};
+use machine::action::{Action, CommandLine, Stdout};
+use machine::script;
+
+use crate::postgres::load::{COMMON, DESCRIBE, MAKE_ROLES, flag};
+use crate::postgres::roles::KEPT;
+use crate::restore::Restore;
 
 const ROLES: &str = include_str!("roles.sh");
 const NEEDED_ROLES: &str = include_str!("globals/needed_roles.sh");

@@ -44,7 +44,6 @@ use crate::repo::snapshot::Listed;
 use crate::repo::validity::epoch::{Epoch, ListName, Step};
 use crate::repo::validity::epoch_store::{self, EpochError, Newest};
 use crate::store::key::Key;
-
 use crate::store::kind::ObjectKind;
 
 #[derive(Clone, Copy)]

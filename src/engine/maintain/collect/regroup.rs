@@ -14,6 +14,10 @@ mod read;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use family::{Families, Kin, Sketch};
+use lots::{Candidate, WORTHY_PARTS};
+use read::{LotReader, Planned};
+
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::{ChunkKind, PackName};
 use crate::base::monitor::{Event, Silent};
@@ -31,9 +35,6 @@ use crate::repo::snapshot::Snapshot;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::sys::parallel;
-use family::{Families, Kin, Sketch};
-use lots::{Candidate, WORTHY_PARTS};
-use read::{LotReader, Planned};
 
 /// The cache file with the packs that have been looked at.
 const FILE: &str = "regroup-tried";

@@ -285,7 +285,7 @@ fn evidence_stays_locked_for_as_long_as_it_is_to_be_kept_and_an_audit_tells_when
     put(&place, drill);
     put(&place, runbook);
     let mut ledger = Ledger::default();
-    let step = crate::campaign::stride(3);
+    let step = testutils::campaign::stride(3);
     for day in (0..120).step_by(step) {
         let mut keys = scope::records(&place, QUESTION.keep_evidence, fake.time()).unwrap();
         keys.extend(fixture.keys(""));

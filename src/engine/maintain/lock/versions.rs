@@ -19,12 +19,10 @@ use crate::repo::open::Repository;
 use crate::repo::read::verified;
 use crate::repo::snapshot::parse_key;
 use crate::repo::validity::forget::{self, Decision, DecisionKind, Decisions};
-use crate::store::side;
-
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 use crate::store::past::by_key;
-
+use crate::store::side;
 use crate::store::vault::{ObjectVersion, is_locked_kind};
 use crate::sys::parallel;
 

@@ -35,7 +35,7 @@ pub enum Unopened<E> {
 
 /// Opens the repository in a view with a person's key, and with local files that are thrown away.
 pub trait Opener {
-    type Error: From<RecoverError>;
+    type Error;
 
     fn open(&self, client: Client) -> Result<Repository, Self::Error>;
 
@@ -55,6 +55,19 @@ pub struct Survey {
 /// A survey, and why no key has opened its view, if none has.
 pub type Taken<E> = (Survey, Option<Unopened<E>>);
 
+#[derive(Debug)]
+pub enum SurveyError<E> {
+    Recover(RecoverError),
+    /// The error of the [`Opener`].
+    Open(E),
+}
+
+impl<E> From<RecoverError> for SurveyError<E> {
+    fn from(error: RecoverError) -> Self {
+        Self::Recover(error)
+    }
+}
+
 /// The verdicts on the objects that any store hides.
 #[derive(Debug)]
 pub(super) struct Verdicts {
@@ -71,7 +84,7 @@ impl Survey {
         request: &Request,
         opener: &O,
         context: &Context<'_>,
-    ) -> Result<Taken<O::Error>, O::Error> {
+    ) -> Result<Taken<O::Error>, SurveyError<O::Error>> {
         context.monitor.event(Event::Stage("verifying versions"));
         let unremoved = keys::choose(&mut history, request, context)?;
         let mut survey = Self { history, unremoved, opened: None, merged: HashSet::new() };
@@ -85,13 +98,16 @@ impl Survey {
         Ok((survey, None))
     }
 
-    fn open<O: Opener>(&mut self, opener: &O) -> Result<Result<Repository, Unopened<O::Error>>, O::Error> {
+    fn open<O: Opener>(
+        &mut self,
+        opener: &O,
+    ) -> Result<Result<Repository, Unopened<O::Error>>, SurveyError<O::Error>> {
         let open = |history: &History, is_shown: &dyn Fn(&Key) -> bool| {
-            opener.open(history.view(is_shown).map_err(RecoverError::from)?)
+            opener.open(history.view(is_shown).map_err(RecoverError::from)?).map_err(SurveyError::Open)
         };
         let mut repository = match open(&self.history, &|_| true) {
             Ok(repository) => repository,
-            Err(error) if O::kind_of(&error) == ErrorKind::Key => {
+            Err(SurveyError::Open(error)) if O::kind_of(&error) == ErrorKind::Key => {
                 let is_removal = |key: &Key| key.as_str().contains(removal::SUFFIX);
                 let has_removals = self.history.objects.keys().any(is_removal);
                 let opened =

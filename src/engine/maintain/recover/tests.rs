@@ -15,7 +15,7 @@ use crate::maintain::lock::versions::HiddenObjects;
 use crate::maintain::recover::apply::Recovered;
 use crate::maintain::recover::history::{Change, History};
 use crate::maintain::recover::plan::Plan;
-use crate::maintain::recover::survey::{Opener, Survey};
+use crate::maintain::recover::survey::{Opener, Survey, SurveyError};
 use crate::maintain::recover::sweep::{self, Ages, SweepPlan};
 use crate::maintain::recover::{RecoverError, Request};
 use crate::repo::census::clearance::{Revoked, Versioned};
@@ -200,7 +200,9 @@ fn of_several_repositories_in_one_place_a_time_or_a_fingerprint_chooses() {
     other.keys("").iter().for_each(|key| bucket.owner.client.put(key, other.get(key)).unwrap());
     let survey = |request: Request| {
         let history = History::read(vec![bucket.owner.clone()], None).unwrap();
-        Survey::take(history, &request, &bucket, &context()).map(|(survey, _)| survey.opened)
+        Survey::take(history, &request, &bucket, &context())
+            .map(|(survey, _)| survey.opened)
+            .map_err(|(SurveyError::Recover(error) | SurveyError::Open(error))| error)
     };
     assert!(
         matches!(survey(Request::default()), Err(RecoverError::Several { found, .. }) if found.len() == 2)

@@ -16,11 +16,10 @@ use crate::index::trust::Publisher;
 use crate::repo::config::{ChunkerSpec, Config, Generation, PublicHalves, RepositoryId};
 use crate::repo::keys::certificate::ANY_HOST;
 use crate::repo::keys::certificate::{Certificate, SignedCertificate};
-use crate::repo::keys::slots::contents::{Contents, GenerationKeys, IdentityField};
-use crate::repo::layout::host_for_key;
-
 pub use crate::repo::keys::keyring::error::KeyError;
 pub(crate) use crate::repo::keys::keyring::issue::restorer_contents;
+use crate::repo::keys::slots::contents::{Contents, GenerationKeys, IdentityField};
+use crate::repo::layout::host_for_key;
 
 /// All secrets of one key slot; wiped when dropped.
 #[derive(Clone)]

@@ -29,13 +29,12 @@ use crate::repo::keys::keyring::Keyring;
 use crate::repo::keys::slots::certificates::store_certificate;
 use crate::repo::keys::slots::companions::delete_companions;
 use crate::repo::keys::slots::contents::Contents;
+pub use crate::repo::keys::slots::error::SlotError;
 use crate::repo::keys::slots::name::SlotName;
 use crate::repo::layout::KEYS_PREFIX;
 use crate::repo::objects::spare;
 use crate::store::client::Client;
 use crate::store::key::Key;
-
-pub use crate::repo::keys::slots::error::SlotError;
 
 const SUFFIX: &str = ".age";
 
@@ -323,7 +322,7 @@ mod tests {
         let world = world();
         let text = |n: u32| format!("passphrase {n}");
         (0..40).for_each(|n| drop(world.add(Role::Writer, "host", &to_passphrase(&text(n)))));
-        for n in crate::campaign::sample(0..40, 5) {
+        for n in testutils::campaign::sample(0..40, 5) {
             world.open(&IdentitySet::passphrase(passphrase(&text(n)))).unwrap();
         }
     }

@@ -14,7 +14,6 @@ use crate::repo::keys::keyring::Keyring;
 use crate::repo::objects::record;
 use crate::repo::snapshot::{SnapshotError, belongs};
 use crate::repo::validity::epoch::{Epoch, ListName};
-
 use crate::store::client::Client;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;

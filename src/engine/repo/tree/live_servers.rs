@@ -3,9 +3,9 @@
 //! Such a copy is not of one moment, and may not start. The marks are files that a server has only while it runs,
 //! so they tell the same in a directory and in a snapshot, also of a server in a container.
 
-use crate::repo::snapshot::engine::Engine;
-
 use std::fmt;
+
+use crate::repo::snapshot::engine::Engine;
 
 /// Servers that change their files in place. Redis is not among them: it replaces its file whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,9 +3,9 @@
 //! The file's first fields have not moved since version 12. The others are found from the test value for
 //! floating-point numbers that follows them, and the checksum by trying each place.
 
-use crate::repo::wal::name::Lsn;
-
 use crc_fast::{CrcAlgorithm, checksum};
+
+use crate::repo::wal::name::Lsn;
 
 /// Only the first sector is written in one piece, so all fields lie in it.
 const FIELDS_MAX_BYTES: usize = 512;

@@ -30,7 +30,7 @@ fn a_default_acl_at_the_target_opens_nothing_that_is_restored() {
     std::fs::create_dir_all(&place.target).unwrap();
     let acl = [(b"system.posix_acl_default".to_vec(), open_acl())];
     if !xattrs::set_exactly(&File::open(&place.target).unwrap(), &acl).is_empty() {
-        crate::skip::skip("this file system has no ACLs");
+        testutils::skip::skip("this file system has no ACLs");
         return;
     }
     let mut world = World::default();
@@ -130,7 +130,7 @@ fn immutable_files_and_directories_are_restored_again_and_leave_nothing_behind()
     place.put("probe", b"");
     let probe = File::open(place.target.join("probe")).unwrap();
     if flags::set(&probe, flags::IMMUTABLE).is_err() || flags::set(&probe, 0).is_err() {
-        crate::skip::skip("no file can be made immutable here");
+        testutils::skip::skip("no file can be made immutable here");
         return;
     }
     std::fs::remove_file(place.target.join("probe")).unwrap();
@@ -195,7 +195,7 @@ fn files_that_share_an_old_number_are_linked_only_if_they_are_one() {
 #[ignore = "system"]
 fn an_owner_that_cannot_be_set_makes_the_restore_partial() {
     if !is_root() {
-        crate::skip::skip("only root gives files away");
+        testutils::skip::skip("only root gives files away");
         return;
     }
     let mut world = World::default();
@@ -230,7 +230,7 @@ fn mapping_to_an_unknown_user_or_group_is_refused() {
 #[test]
 #[ignore = "system"]
 fn root_also_restores_devices_and_owners() {
-    if crate::skip::has_root() {
+    if testutils::skip::has_root() {
         powers_come_back_unless_the_snapshot_is_not_trusted_or_they_would_be_somebody_elses();
         files_that_share_an_old_number_are_linked_only_if_they_are_one();
     }

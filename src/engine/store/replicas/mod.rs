@@ -65,6 +65,8 @@ use crate::store::archive::Archive;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::random::mix;
+pub use crate::store::replicas::fill::{DEEP_ADVICE, FillContext, Filled, SpareRules};
+pub use crate::store::replicas::member::{Member, is_answer};
 use crate::store::replicas::queue::{Queue, Task};
 use crate::store::replicas::spec::{ReplicaSpec, SetOptions, majority};
 use crate::store::side;
@@ -72,9 +74,6 @@ use crate::store::ssh::address::SshAddress;
 use crate::store::{ObjectMeta, Store, StoreFuture};
 use crate::sys::error::SysError;
 use crate::sys::home::is_url;
-
-pub use crate::store::replicas::fill::{DEEP_ADVICE, FillContext, Filled, SpareRules};
-pub use crate::store::replicas::member::{Member, is_answer};
 
 const NOTES_MAX: usize = 1000;
 /// Maximum keys tracked in `doubts`.

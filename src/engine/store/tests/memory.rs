@@ -6,11 +6,10 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-
-use crate::base::time::Timestamp;
-use crate::store::error::StoreError;
-use crate::store::key::{Key, check_prefix};
-use crate::store::{BlockingStore, ObjectMeta};
+use engine::base::time::Timestamp;
+use engine::store::error::StoreError;
+use engine::store::key::{Key, check_prefix};
+use engine::store::{BlockingStore, ObjectMeta};
 
 /// Objects in a sorted map. Clones share it.
 #[derive(Clone, Default)]

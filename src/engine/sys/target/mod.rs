@@ -28,9 +28,8 @@ use crate::sys::meta::xattrs::fd_path;
 use crate::sys::open;
 use crate::sys::path::{Place, check_name};
 use crate::sys::stat::{FileKind, Stat};
-use crate::sys::way;
-
 pub use crate::sys::target::access::OpenedUp;
+use crate::sys::way;
 
 /// The directory beneath which a restore writes.
 #[derive(Clone, Debug)]

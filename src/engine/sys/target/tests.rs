@@ -120,7 +120,7 @@ fn removing_a_tree_takes_along_what_is_immutable_or_closed() {
     let file = tree.create_file(b"immutable").unwrap();
     target.make_dirs(&[b"tree", b"goes"]).unwrap().create_file(b"f").unwrap();
     if flags::set(&file, flags::IMMUTABLE).is_err() {
-        return crate::skip::skip("no immutable files here");
+        return testutils::skip::skip("no immutable files here");
     }
     flags::set(&tree, flags::APPEND).unwrap();
     let closed = target.dir(&[b"tree", b"goes"]).unwrap();
@@ -208,7 +208,7 @@ fn files_get_exactly_the_metadata_that_is_wanted() {
     let file = root.create_file(b"f").unwrap();
     let old = [(b"user.old".to_vec(), b"x".to_vec())];
     if !xattrs::set_exactly(&file, &old).is_empty() || flags::set(&file, flags::NOATIME).is_err() {
-        return crate::skip::skip("no user attributes or flags here");
+        return testutils::skip::skip("no user attributes or flags here");
     }
     root.make_dir(b"d").unwrap();
     let failed = root.set_file_attributes(b"f", &file, &wanted);
@@ -294,7 +294,7 @@ fn an_immutable_file_takes_its_other_metadata_first() {
         assert!(!is_root() || is_unsupported(&failed[0]), "{failed:?}");
         // What could be had without the privilege is there.
         assert!(flags::get(&file).is_ok_and(|bits| bits == flags::NODUMP || bits == 0));
-        return crate::skip::skip("no immutable files here");
+        return testutils::skip::skip("no immutable files here");
     }
     assert_eq!(root.look(b"f").unwrap().unwrap().mtime, mtime);
     assert!(root.unlink(b"f").unwrap_err().is_denied());
@@ -318,11 +318,11 @@ fn removing_a_tree_stops_at_mounts_even_of_the_same_file_system() {
             .env(CHILD, "1")
             .output();
         match child {
-            Ok(output) if output.stdout.is_empty() => crate::skip::skip("no mount namespaces here"),
+            Ok(output) if output.stdout.is_empty() => testutils::skip::skip("no mount namespaces here"),
             Ok(output) => {
                 assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}")
             }
-            Err(_) => crate::skip::skip("no unshare here"),
+            Err(_) => testutils::skip::skip("no unshare here"),
         }
         return;
     }
@@ -331,7 +331,7 @@ fn removing_a_tree_stops_at_mounts_even_of_the_same_file_system() {
     let (outside, mounted) = (dir.path().join("outside"), dir.path().join("new/target/tree/mounted"));
     let mount = std::process::Command::new("mount").arg("--bind").args([&outside, &mounted]).status();
     if !mount.is_ok_and(|status| status.success()) {
-        return crate::skip::skip("mounting is not allowed here");
+        return testutils::skip::skip("mounting is not allowed here");
     }
     let error = target.root().remove_tree(b"tree").unwrap_err();
     assert!(std::error::Error::source(&error).unwrap().to_string().contains("mounted"));
@@ -342,7 +342,7 @@ fn removing_a_tree_stops_at_mounts_even_of_the_same_file_system() {
 #[test]
 #[ignore = "system"]
 fn root_also_makes_devices_and_sets_owners() {
-    if crate::skip::has_root() {
+    if testutils::skip::has_root() {
         every_kind_of_file_is_made_once_and_only_once();
         files_get_exactly_the_metadata_that_is_wanted();
         links_and_pipes_get_metadata_of_their_own();

@@ -6,23 +6,24 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::base::monitor::Event;
-use crate::database::cluster::archiver;
-use crate::database::cluster::recover::place::{Place, exists, is_mount_point, names, real, remove};
-use crate::database::cluster::recover::site::{LOG, Site, UNFINISHED};
-use crate::database::cluster::recover::{Supply, journal};
-use crate::database::cluster::{PLACE, TAR};
-use crate::database::error::{LoadError, cannot};
-use crate::database::manifest::layout::UNSAVED;
-use crate::repo::wal::base::SYSTEM;
-use crate::repo::wal::local::system_of;
-use crate::sys::command::{Input, Invocation};
-use crate::sys::holders::{data_elsewhere, holders, identity, service};
-use crate::sys::{process, space};
-use crate::system::action::recovery::Occupant;
-use crate::system::action::task::Cause;
-use crate::text::escape::path as shown;
-use crate::text::format;
+use engine::base::monitor::Event;
+use engine::repo::wal::base::SYSTEM;
+use engine::repo::wal::local::system_of;
+use engine::sys::command::{Input, Invocation};
+use engine::sys::holders::{data_elsewhere, holders, identity, service};
+use engine::sys::{process, space};
+use engine::text::escape::path as shown;
+use engine::text::format;
+use machine::action::recovery::Occupant;
+use machine::action::task::Cause;
+
+use crate::cluster::archiver;
+use crate::cluster::recover::place::{Place, exists, is_mount_point, names, real, remove};
+use crate::cluster::recover::site::{LOG, Site, UNFINISHED};
+use crate::cluster::recover::{Supply, journal};
+use crate::cluster::{PLACE, TAR};
+use crate::error::{LoadError, cannot};
+use crate::manifest::layout::UNSAVED;
 
 /// The first number that `initdb` gives to nothing.
 const FIRST_OWN_OID: u64 = 16384;
@@ -202,7 +203,7 @@ impl Site<'_> {
     }
 
     pub(super) fn admit(&self, dir: &Path, supply: &Supply<'_>) -> Result<(), LoadError> {
-        let refused = |refusal: crate::restore::guard::Refusal| {
+        let refused = |refusal: engine::restore::guard::Refusal| {
             LoadError::usage(format!("{refusal}; {}", refusal.remedy()))
         };
         supply.guards.protected.admit_place(dir).map_err(refused)?;

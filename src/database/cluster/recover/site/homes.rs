@@ -5,15 +5,16 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::database::cluster::recover::Supply;
-use crate::database::cluster::recover::place::{Place, is_mount_point, names, real};
-use crate::database::cluster::recover::site::admit::of_original;
-use crate::database::cluster::recover::site::{Home, LOG, Site};
-use crate::database::error::LoadError;
-use crate::database::manifest::layout::{TABLESPACES, joined};
-use crate::repo::wal::base::SYSTEM;
-use crate::repo::wal::local::system_of;
-use crate::text::escape::path as shown;
+use engine::repo::wal::base::SYSTEM;
+use engine::repo::wal::local::system_of;
+use engine::text::escape::path as shown;
+
+use crate::cluster::recover::Supply;
+use crate::cluster::recover::place::{Place, is_mount_point, names, real};
+use crate::cluster::recover::site::admit::of_original;
+use crate::cluster::recover::site::{Home, LOG, Site};
+use crate::error::LoadError;
+use crate::manifest::layout::{TABLESPACES, joined};
 
 impl Site<'_> {
     pub(super) fn read_old_links(&mut self) {

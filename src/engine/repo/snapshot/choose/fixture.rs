@@ -1,8 +1,8 @@
 //! Snapshots for tests.
 
-use crate::base::ids::SnapshotId;
-use crate::base::time::Timestamp;
-use crate::repo::snapshot::Snapshot;
+use engine::base::ids::SnapshotId;
+use engine::base::time::Timestamp;
+use engine::repo::snapshot::Snapshot;
 
 const DAY: i64 = 86_400;
 /// 2026-12-31.

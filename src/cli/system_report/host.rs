@@ -1,0 +1,127 @@
+//! Reports on host, boot, network and settings.
+
+use std::collections::BTreeMap;
+
+use engine::text::format;
+use engine::text::report::{Body, Report};
+use machine::model::SystemState;
+use machine::model::boot::Firmware;
+
+use crate::cli::system_report::{Shown, on_or_off, pairs, row, rows};
+
+pub fn host(state: &SystemState, report: &mut Report) {
+    let host = &state.host;
+    let hardware = &host.hardware;
+    let memory = (hardware.memory_bytes != 0).then(|| format::size(hardware.memory_bytes));
+    let product = format!("{} {}", hardware.vendor.shown(), hardware.product.shown());
+    let facts: &[(&str, &dyn Shown)] = &[
+        ("name", &host.name),
+        ("operating system", &host.os.title),
+        ("architecture", &host.architecture),
+        ("machine id", &host.machine_id),
+        ("virtualization", &host.virtualization),
+        ("hardware", &product.trim()),
+        ("serial number", &hardware.serial),
+        ("processors", &(hardware.processors != 0).then_some(hardware.processors)),
+        ("memory", &memory),
+    ];
+    pairs(report, "Host", facts);
+}
+
+pub fn boot(state: &SystemState, report: &mut Report) {
+    let boot = &state.boot;
+    let firmware = match boot.firmware {
+        Firmware::Bios => "BIOS",
+        Firmware::Uefi => "UEFI",
+        Firmware::DeviceTree => "device tree",
+        Firmware::Unknown => "unknown",
+    };
+    let tool = boot.initramfs.as_ref().map(|one| format!("{} {}", one.tool, one.version.shown()));
+    let facts: &[(&str, &dyn Shown)] = &[
+        ("firmware", &firmware),
+        ("secure boot", &boot.secure_boot.map(on_or_off)),
+        ("running kernel", &boot.running_kernel),
+        ("command line", &boot.command_line),
+        ("initial RAM disks by", &tool.as_deref().map(str::trim)),
+    ];
+    pairs(report, "Boot", facts);
+    let loaders = boot.loaders.iter().map(|one| {
+        let places: Vec<String> = one.disks.iter().chain(&one.efi_programs).cloned().collect();
+        row(&[&one.name, &one.platform, &one.version, &one.configuration, &places])
+    });
+    rows(report, "Boot loaders", &["LOADER", "PLATFORM", "VERSION", "CONFIGURATION", "ON"], loaders);
+    let kernels =
+        boot.kernels.iter().map(|one| row(&[&one.release, &one.image, &one.initramfs, &one.has_modules]));
+    rows(report, "Kernels", &["RELEASE", "IMAGE", "INITIAL RAM DISK", "MODULES"], kernels);
+    let entries = boot.efi.iter().flat_map(|efi| {
+        efi.entries.iter().map(|entry| {
+            let place = efi.order.iter().position(|number| *number == entry.number);
+            let order = place.map(|place| place as u32 + 1);
+            row(&[&entry.number, &order, &entry.is_active, &entry.label, &entry.loader])
+        })
+    });
+    rows(report, "EFI boot entries", &["NUMBER", "ORDER", "ACTIVE", "LABEL", "PROGRAM"], entries);
+}
+
+pub fn network(state: &SystemState, report: &mut Report) {
+    let network = &state.network;
+    let facts: &[(&str, &dyn Shown)] = &[
+        ("set up by", &network.managers),
+        ("files", &network.configuration),
+        ("name servers", &network.dns.servers),
+        ("search", &network.dns.search),
+        ("resolv.conf by", &network.dns.manager),
+        ("firewall by", &network.firewall.managers),
+    ];
+    pairs(report, "Network", facts);
+    let interfaces = network.interfaces.iter().map(|one| {
+        let addresses = one.addresses.iter().map(|address| format!("{}/{}", address.address, address.prefix));
+        let kind = one.kind.as_ref().unwrap_or(&one.link_type);
+        row(&[&one.name, kind, &one.state, &one.mac, &one.driver, &addresses.collect::<Vec<_>>()])
+    });
+    rows(report, "Interfaces", &["NAME", "KIND", "STATE", "MAC", "DRIVER", "ADDRESSES"], interfaces);
+    let routes = network.routes.iter().map(|one| {
+        row(&[&one.destination, &one.gateway, &one.interface, &one.table, &one.metric, &one.protocol])
+    });
+    rows(report, "Routes", &["TO", "VIA", "INTERFACE", "TABLE", "METRIC", "BY"], routes);
+    let hosts = network.hosts.iter().map(|one| row(&[&one.address, &one.names.join(" ")]));
+    rows(report, "/etc/hosts", &["ADDRESS", "NAMES"], hosts);
+    let firewall = &network.firewall;
+    for (heading, text) in [
+        ("Firewall (nftables)", &firewall.nft),
+        ("Firewall (iptables)", &firewall.iptables),
+        ("Firewall (ip6tables)", &firewall.ip6tables),
+    ] {
+        if let Some(text) = text {
+            // A tab would be shown escaped, and this text is only for display.
+            let lines = text.lines().map(|line| line.replace('\t', "    "));
+            report.add(heading, Body::Lines(lines.collect()));
+        }
+    }
+}
+
+pub fn settings(state: &SystemState, report: &mut Report) {
+    let settings = &state.settings;
+    let list = |map: &BTreeMap<String, String>| {
+        map.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ")
+    };
+    let selinux = settings.selinux.as_ref().map(|one| {
+        let running = one.running.as_deref().unwrap_or("not running");
+        format!("{running}, {} in the file, policy {}", one.configured.shown(), one.policy.shown())
+    });
+    let facts: &[(&str, &dyn Shown)] = &[
+        ("locale", &list(&settings.locale)),
+        ("keyboard", &list(&settings.keyboard)),
+        ("time zone", &settings.time_zone),
+        ("SELinux", &selinux),
+        ("AppArmor", &settings.apparmor.map(on_or_off)),
+        ("modules at boot", &settings.modules.at_boot),
+        ("blacklisted modules", &settings.modules.blacklisted),
+    ];
+    pairs(report, "Settings", facts);
+    let sysctl = settings.sysctl.iter().map(|one| {
+        let running = one.running.clone().filter(|running| *running != one.value);
+        row(&[&one.key, &one.value, &running, &one.file])
+    });
+    rows(report, "Kernel parameters", &["KEY", "VALUE", "RAN WITH", "FILE"], sysctl);
+}

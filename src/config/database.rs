@@ -1,0 +1,138 @@
+//! `[[job.NAME.database]]`: settings and schema for the databases that a job dumps.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use engine::repo::snapshot::engine::Engine;
+use machine::container;
+use support::keys;
+use support::schema::Kind;
+
+const ENGINES: &[&str] = &["postgres", "mysql", "mariadb", "sqlite", "redis", "command"];
+const METHODS: &[&str] = &["dump", "base", "stream", "bgsave"];
+const CONTAINER: Kind = Kind::Checked("the name of a container, as `docker ps` shows it", |name| {
+    if container::is_name(name) { Ok(()) } else { Err(format!("`{name}` cannot be the name of a container")) }
+});
+
+keys! {
+    pub struct DatabaseSettings {
+        /// The database's name, unique in the job; also the name of its directory in the snapshot.
+        name: String [required],
+        /// The database engine.
+        engine: String [required] = Kind::Word(ENGINES),
+        /// The dump method. postgres: `dump` (the default: each database with pg_dump) or `base` (the whole
+        /// cluster's files). redis: `stream` (the default), or `bgsave` if the server
+        /// refuses SYNC.
+        method: Option<String> = Kind::Word(METHODS),
+        /// postgres: how far back it shall be possible to recover to any second, such as "14d". It implies
+        /// `method = "base"`; `lifeboat wal setup` makes the server archive its WAL.
+        point_in_time: Option<Duration>,
+        /// With `point_in_time`: once so much WAL waits to be archived, such as "20GiB", the oldest is given up, so that the
+        /// server's disk does not fill. That leaves a gap. `lifeboat wal setup --apply` applies it (default: no limit).
+        waiting_wal_limit: Option<u64>,
+        /// true: if the dump fails, no snapshot is made. false: the snapshot is made without this database,
+        /// and the exit status is 3. The default is true, unless the job has `pause` or `exclude_covered`.
+        required: Option<bool>,
+        /// The container of Docker or podman whose own programs dump and load the database. Addresses, paths and
+        /// `run_as` are then as seen inside it.
+        container: Option<String> = CONTAINER,
+        /// The server's host (default: its usual socket on this machine).
+        host: Option<String>,
+        /// The server's socket: a directory for postgres, a file for the others.
+        socket: Option<PathBuf>,
+        /// The server's port.
+        port: Option<u16> = Kind::Integer(1, 65_535),
+        /// The database user.
+        user: Option<String>,
+        /// A file whose first line is that user's password.
+        password_file: Option<PathBuf>,
+        /// The name of an environment variable that contains the password.
+        password_env: Option<String>,
+        /// A command for `sh -c` that prints the password on its first line.
+        password_command: Option<String>,
+        /// Credentials in the database's own format: a password file (PGPASSFILE) for postgres, an option
+        /// file (--defaults-extra-file) for mysql and mariadb.
+        credentials_file: Option<PathBuf>,
+        /// The account that the programs run as, such as "postgres" (default: lifeboat's own).
+        run_as: Option<String>,
+        /// The directory containing the database's programs, if they are not in PATH.
+        bin_dir: Option<PathBuf>,
+        /// Extra arguments for the dump program.
+        options: Vec<String>,
+        /// Only these databases (default: all except the system databases).
+        databases: Vec<String>,
+        /// Leave out these databases.
+        exclude: Vec<String>,
+        /// Dump roles, users and grants as well (default: true).
+        globals: Option<bool>,
+        /// Count rows, so that a restored database can be compared, and check SQLite files for corruption.
+        /// This reads each table twice (default: true).
+        verify: Option<bool>,
+        /// The file of a sqlite database.
+        path: Option<PathBuf>,
+        /// engine "command": the program that prints the dump, and its arguments.
+        program: Vec<String>,
+        /// engine "command": the program that loads the dump, and its arguments.
+        restore: Vec<String>,
+        /// engine "command": the name of the dump (default: `dump`).
+        file: Option<String>,
+        /// Time limit for the whole dump (default: none).
+        time_limit: Option<Duration>,
+    }
+}
+
+impl DatabaseSettings {
+    pub fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+        let files = self.password_file.iter_mut().chain(&mut self.credentials_file);
+        files.chain(&mut self.socket).chain(&mut self.bin_dir).chain(&mut self.path)
+    }
+
+    /// The way in which the database is saved; `None` if `engine` names none.
+    pub fn engine(&self) -> Option<Engine> {
+        match (Engine::parse(&self.engine)?, self.method.as_deref()) {
+            (Engine::Postgres, Some("base")) => Some(Engine::PostgresBase),
+            (Engine::Postgres, None) if self.point_in_time.is_some() => Some(Engine::PostgresBase),
+            (engine, _) => Some(engine),
+        }
+    }
+
+    /// The first invalid setting, as (key, reason).
+    pub fn fault(&self) -> Option<(&'static str, String)> {
+        let lacks =
+            |key: &'static str| Some((key, format!("a {} database lacks the key `{key}`", self.engine)));
+        let passwords =
+            [self.password_file.is_some(), self.password_env.is_some(), self.password_command.is_some()];
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+        match self.engine() {
+            _ if self.name.starts_with('.') || !self.name.chars().all(is_plain) => {
+                let why = "is not a valid name for a database: letters, digits, `.`, `_` and `-`, not \
+                           beginning with a dot";
+                return Some(("name", format!("`{}` {why}", self.name)));
+            }
+            Some(Engine::Sqlite) if self.path.is_none() => return lacks("path"),
+            Some(Engine::Command) if self.program.is_empty() => return lacks("program"),
+            _ => {}
+        }
+        if passwords.into_iter().filter(|given| *given).count() > 1 {
+            let why = "`password_file`, `password_env` and `password_command` exclude each other";
+            return Some(("name", why.to_owned()));
+        }
+        if self.point_in_time.is_some() && self.engine() != Some(Engine::PostgresBase) {
+            let why = "only base backups of postgres can be recovered to a point in time";
+            return Some(("point_in_time", why.to_owned()));
+        }
+        if self.waiting_wal_limit.is_some_and(|bytes| bytes < 1 << 20) {
+            return Some((
+                "waiting_wal_limit",
+                "write a size of several WAL segments, such as \"20GiB\"".to_owned(),
+            ));
+        }
+        match (self.engine(), self.method.as_deref()) {
+            (_, None)
+            | (Some(Engine::Postgres), Some("dump"))
+            | (Some(Engine::PostgresBase), Some("base"))
+            | (Some(Engine::Redis), Some("stream" | "bgsave")) => None,
+            (_, Some(method)) => Some(("method", format!("there is no `{method}` for {}", self.engine))),
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! `[fleet.NAME]`: what this machine does for other hosts of a repository.
+
+use monitoring::health::objectives::Objectives;
+use support::keys;
+use support::schema::Kind;
+
+use crate::retention::RetentionSettings;
+use crate::values::parse_host;
+
+pub const HOSTS: Kind = Kind::CheckedList("a list of host names, or \"*\"", |text| {
+    if text == "*" { Ok(()) } else { parse_host(text).map(drop) }
+});
+
+keys! {
+    /// `[fleet.NAME]`.
+    pub struct FleetSettings {
+        /// The repository that the hosts back up to (default: the default one).
+        repository: Option<String> = Kind::Name(&["repository"]),
+        /// The hosts that this table covers (default: all others).
+        hosts: Vec<String> = HOSTS,
+        /// The jobs of theirs that it covers (default: all, and their backups without a job).
+        jobs: Vec<String>,
+        /// Which of their snapshots to keep.
+        retention: RetentionSettings,
+        /// How often this machine drills these jobs and checks the repository; the rest come from
+        /// [objectives]. `rpo` and `rto` apply only where a host has stated none of its own.
+        objectives: Objectives,
+    }
+}

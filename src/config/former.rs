@@ -1,0 +1,109 @@
+//! Spellings of earlier releases, and what took their place.
+//!
+//! All of them are still accepted, and do what they did if that still has a meaning. They are hidden from
+//! help and manual. `config check` names those that a configuration uses.
+
+use std::time::Duration;
+
+use engine::store::place;
+use monitoring::health::knowledge::Expectation;
+use serde::Serialize;
+
+use crate::model::Settings;
+
+/// Where a spelling is written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Place {
+    CommandLine,
+    PlanFile,
+    Job,
+    Repository,
+    /// The table `s3` of a repository, or its URL.
+    Bucket,
+    Notify,
+}
+
+const TRUSTED: &str = "`--trusted` allows both, which is the default unless the snapshot's key was removed";
+const UNUSED: &str = "it never had an effect";
+const ONE_TIMEOUT: &str = "`timeout` sets all three time limits";
+const PROBED: &str = "it has no effect: `init` finds out whether the store has conditional writes, and \
+                      backups are safe without them";
+
+/// Every former spelling, with what took its place.
+pub const FORMER: &[(Place, &str, &str)] = &[
+    (Place::CommandLine, "replica add", "`replica sync NAME` fills a replica that is in the configuration"),
+    (Place::CommandLine, "replica heal", "`replica sync --deep` does the same"),
+    (Place::CommandLine, "replica verify", "`replica status` does the same"),
+    (Place::CommandLine, "init --allow-unsafe-store", PROBED),
+    (Place::CommandLine, "store policy --time-based", PROBED),
+    (Place::CommandLine, "restore --allow-devices", TRUSTED),
+    (Place::CommandLine, "restore --allow-setuid", TRUSTED),
+    (Place::CommandLine, "plan init --target converge", "the target is called `running-system`"),
+    (Place::PlanFile, "target.kind = converge", "the target is called `running-system`"),
+    (Place::PlanFile, "component(packages).method", UNUSED),
+    (Place::PlanFile, "component(users).method", UNUSED),
+    (Place::PlanFile, "component(services).method", UNUSED),
+    (Place::Job, "expect_every", "it is the job's `objectives.rpo`"),
+    (Place::Repository, "check_every", "`check_every` in [objectives] does the same"),
+    (Place::Repository, "replica_sync_every", "`replicas` in [objectives] reports replicas that are behind"),
+    (Place::Notify, "expect", "[objectives] has limits for backups, checks, drills, replicas and locks"),
+    (Place::Bucket, "storage_class_packs", "`storage_class` alone applies to packs of file contents only"),
+    (Place::Bucket, "connect_timeout", ONE_TIMEOUT),
+    (Place::Bucket, "first_byte_timeout", ONE_TIMEOUT),
+    (Place::Bucket, "stall_timeout", ONE_TIMEOUT),
+    (Place::Bucket, "lock_renew", "without it, a lock is renewed when half of `lock_for` is left"),
+    (Place::Bucket, "conditional", PROBED),
+    (Place::Bucket, "settle", PROBED),
+];
+
+/// A former key that a configuration uses.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Used {
+    pub key: String,
+    pub instead: &'static str,
+}
+
+/// The former keys in `settings`.
+pub fn used(settings: &Settings) -> Vec<Used> {
+    let mut used = Vec::new();
+    let mut note = |place: Place, table: &str, name: &str| {
+        let found = FORMER.iter().find(|(at, former, _)| (*at, *former) == (place, name));
+        used.extend(found.map(|(.., instead)| Used { key: format!("{table}.{name}"), instead }));
+    };
+    for (name, repository) in &settings.repository {
+        let table = format!("repository.{name}");
+        let keys =
+            [("check_every", repository.check_every), ("replica_sync_every", repository.replica_sync_every)];
+        for (key, _) in keys.iter().filter(|(_, value)| value.is_some()) {
+            note(Place::Repository, &table, key);
+        }
+        // The table `s3` has become part of the first URL.
+        let first = (format!("{table}.s3"), &repository.url);
+        let others =
+            repository.replica.iter().map(|one| (format!("{table}.replica.{}.url", one.name), &one.url));
+        for (table, url) in std::iter::once(first).chain(others) {
+            for (option, _) in place::bucket_options(url) {
+                note(Place::Bucket, &table, &option.replace('-', "_"));
+            }
+        }
+    }
+    for (name, _) in settings.job.iter().filter(|(_, job)| job.expect_every.is_some()) {
+        note(Place::Job, &format!("job.{name}"), "expect_every");
+    }
+    if !settings.notify.expect.is_empty() {
+        note(Place::Notify, "notify", "expect");
+    }
+    used
+}
+
+/// The tasks that former keys expect to be done regularly.
+pub fn expectations(settings: &Settings) -> Vec<Expectation> {
+    let one = |kind: &str, name: &str, every: Option<Duration>| {
+        Some(Expectation { kind: kind.to_owned(), name: name.to_owned(), every: every? })
+    };
+    let of_repositories = settings.repository.iter().flat_map(|(name, repository)| {
+        [one("check", name, repository.check_every), one("replica-sync", name, repository.replica_sync_every)]
+    });
+    let others = settings.notify.expect.iter().map(|task| one(&task.kind, &task.name, Some(task.every)));
+    of_repositories.chain(others).flatten().collect()
+}

@@ -1,0 +1,188 @@
+//! The configuration file, the environment and the global options.
+//! The modules of this crate are no interface: any release may change them.
+//!
+//! The working directory is deliberately not searched: a file that somebody left there could make `lifeboat`
+//! run commands. For the same reason, a file that anyone can write is refused.
+
+pub mod check;
+pub mod database;
+pub mod doubts;
+pub mod environment;
+pub mod excludes;
+pub mod fleet;
+pub mod former;
+pub mod global;
+pub mod hours;
+pub mod model;
+pub mod needs;
+pub mod notify;
+pub mod protect;
+pub mod repository;
+pub mod retention;
+pub mod values;
+
+use std::io::Read;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use engine::base::error_kind::ErrorKind;
+use engine::base::saved::{self, NotText};
+use engine::sys::home::Home;
+use engine::text::{escape, format};
+use support::schema::mistake::{Mistake, count};
+
+use crate::environment::{Base, Environment};
+use crate::model::{JobSettings, Settings};
+
+pub const SYSTEM_FILE: &str = "/etc/lifeboat/lifeboat.toml";
+/// The file beside the configuration in which `setup` saves the URL of the webhook.
+pub const HOOK_FILE: &str = "lifeboat.hook";
+/// The file beside the configuration with the key that `setup` makes.
+pub const KEY_FILE: &str = "lifeboat.key";
+/// The start of a configuration that `setup` has written.
+pub const MARK: &str = "# Made by `lifeboat setup`";
+
+const FILE_MAX_BYTES: u64 = 4 << 20;
+
+/// A configuration that cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum SettingsError {
+    #[error("cannot read the configuration {}", escape::path(.path))]
+    Read { path: PathBuf, source: std::io::Error },
+    #[error("the configuration {} is larger than {}", escape::path(.path), format::size(FILE_MAX_BYTES))]
+    TooLarge { path: PathBuf },
+    #[error("the configuration {} cannot be read: {why}", escape::path(.path))]
+    NotText { path: PathBuf, why: NotText },
+    /// Any user could edit the file to run commands.
+    #[error("anyone can write the configuration {}, so it is not used (see chmod o-w)", escape::path(.path))]
+    Writable { path: PathBuf },
+    #[error("the configuration {} has {}", escape::path(.path), count(.mistakes))]
+    Mistakes {
+        path: PathBuf,
+        /// All mistakes, in line order.
+        mistakes: Vec<Mistake>,
+    },
+}
+
+impl SettingsError {
+    pub fn kind(&self) -> ErrorKind {
+        ErrorKind::Usage
+    }
+}
+
+/// The configuration to use: the given file, or the first that exists in the usual places.
+pub fn locate(flag: Option<&Path>, environment: &Environment) -> Option<PathBuf> {
+    let named = flag.map(Path::to_owned).or_else(|| environment.path("LIFEBOAT_CONFIG"));
+    named.or_else(|| usual_places(environment).into_iter().find(|path| path.exists()))
+}
+
+/// The paths searched for a configuration file, in order.
+pub fn usual_places(environment: &Environment) -> Vec<PathBuf> {
+    let own = environment.base(Base::Configuration).map(|directory| directory.join("lifeboat.toml"));
+    let system = PathBuf::from(SYSTEM_FILE);
+    own.filter(|own| *own != system).into_iter().chain([system]).collect()
+}
+
+/// Reads and checks the file at `path`; relative paths in it become absolute.
+pub fn load(path: &Path, environment: &Environment) -> Result<Settings, SettingsError> {
+    parse(&read(path)?, path, environment)
+}
+
+/// Checks `source`, the text of the file at `path`.
+pub fn parse(source: &str, path: &Path, environment: &Environment) -> Result<Settings, SettingsError> {
+    let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    let base = absolute.parent().unwrap_or(Path::new("/"));
+    let mut settings = check::check_in(source, Some(base))
+        .map_err(|mistakes| SettingsError::Mistakes { path: path.to_owned(), mistakes })?;
+    settings.resolve_paths(base, &environment.home());
+    for repository in settings.repository.values_mut() {
+        repository.url = repository.s3.fold(&repository.url);
+    }
+    for job in settings.job.values_mut() {
+        job.objectives.rpo = job.objectives.rpo.or(job.expect_every);
+        job.objectives = job.objectives.or(&settings.objectives);
+    }
+    Ok(settings)
+}
+
+impl Settings {
+    /// The name of the repository that `job` backs up to, unless an option overrides it.
+    pub fn repository_of<'a>(&'a self, job: &'a JobSettings) -> Option<&'a str> {
+        let only = || self.repository.keys().next().filter(|_| self.repository.len() == 1);
+        job.repository.as_ref().or(self.defaults.repository.as_ref()).or_else(only).map(String::as_str)
+    }
+
+    /// The secret files of channels that are missing on this machine, each with its channel's name.
+    pub fn lost_secrets(&self) -> Vec<(String, PathBuf)> {
+        let mut lost = Vec::new();
+        for (name, mut channel) in self.channel.clone() {
+            let files = channel.secrets().filter_map(|text| text.strip_prefix("file:").map(PathBuf::from));
+            let missing = files.filter(|file| matches!(file.try_exists(), Ok(false)));
+            lost.extend(missing.map(|file| (name.clone(), file)));
+        }
+        lost
+    }
+
+    /// Makes every path absolute: `~` and `$HOME` mean `home`, and other relative paths start at `base`.
+    pub fn resolve_paths(&mut self, base: &Path, home: &Home) {
+        let resolve = |path: &mut PathBuf| *path = home.written(path, base);
+        self.defaults.cache_dir.iter_mut().for_each(resolve);
+        self.defaults.state_dir.iter_mut().for_each(resolve);
+        for repository in self.repository.values_mut() {
+            repository.identity_file.iter_mut().for_each(resolve);
+            repository.passphrase_file.iter_mut().for_each(resolve);
+            repository.s3.ca_bundle.iter_mut().for_each(resolve);
+            let replicas = repository.replica.iter_mut().map(|replica| &mut replica.url);
+            for url in std::iter::once(&mut repository.url).chain(replicas) {
+                // The state directory knows a repository below `~/` by its address without a final slash.
+                let written = if url.starts_with("~/") { url.trim_end_matches('/') } else { url.as_str() };
+                *url = home.address(written, base);
+            }
+        }
+        for channel in self.channel.values_mut() {
+            channel.ca_file.iter_mut().chain(&mut channel.socket).for_each(resolve);
+            for text in channel.secrets() {
+                if let Some(path) = text.strip_prefix("file:") {
+                    *text = format!("file:{}", home.written(Path::new(path), base).display());
+                }
+            }
+        }
+        for job in self.job.values_mut() {
+            job.sources.iter_mut().chain(&mut job.files_from).for_each(resolve);
+            if let Some(project) =
+                job.compose.as_mut().filter(|project| project.contains('/') || *project == ".")
+            {
+                let mut path = PathBuf::from(&*project);
+                resolve(&mut path);
+                *project = path.to_string_lossy().into_owned();
+            }
+            job.exclude_files.iter_mut().for_each(resolve);
+            if let Some(snapshot) = &mut job.snapshot {
+                snapshot.of.iter_mut().chain(&mut snapshot.path).for_each(resolve);
+            }
+            for database in &mut job.database {
+                database.paths().for_each(resolve);
+            }
+        }
+    }
+}
+
+pub fn read(path: &Path) -> Result<String, SettingsError> {
+    let fail = |source| SettingsError::Read { path: path.to_owned(), source };
+    let file = std::fs::File::open(path).map_err(fail)?;
+    if file.metadata().map_err(fail)?.mode() & 0o002 != 0 && file.metadata().map_err(fail)?.is_file() {
+        return Err(SettingsError::Writable { path: path.to_owned() });
+    }
+    let mut bytes = Vec::new();
+    file.take(FILE_MAX_BYTES + 1).read_to_end(&mut bytes).map_err(fail)?;
+    if bytes.len() as u64 > FILE_MAX_BYTES {
+        return Err(SettingsError::TooLarge { path: path.to_owned() });
+    }
+    saved::text(&bytes).map_err(|why| SettingsError::NotText { path: path.to_owned(), why })
+}
+
+#[cfg(test)]
+mod tests;
+
+#[cfg(test)]
+use testutils as _;

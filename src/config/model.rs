@@ -1,0 +1,268 @@
+//! The keys of `lifeboat.toml`. One definition provides the values, their validation and the manual page
+//! lifeboat.toml(5).
+//!
+//! A missing key is `None` or empty, never a default: flags and variables take precedence, and only a
+//! command knows the final value.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use engine::filter::{Filter, FilterOptions, Rules, read_exclude_file};
+use engine::sys::home::Home;
+use machine::capture::contribute::BootWishes;
+use monitoring::health::objectives::Objectives;
+use support::keys;
+use support::schedule::calendar::{self, Calendar};
+use support::schema::values::pattern;
+use support::schema::{Kind, PATTERNS};
+
+use crate::database::DatabaseSettings;
+use crate::fleet::{FleetSettings, HOSTS};
+use crate::notify::channel::ChannelSettings;
+use crate::notify::model::{
+    ContactSettings, EscalationSettings, GroupSettings, NotifySettings, RULES, RuleSettings, TemplateSettings,
+};
+use crate::protect::{FreezeSettings, SnapshotSettings};
+use crate::repository::RepositorySettings;
+use crate::retention::{RetentionSettings, TAGS};
+use crate::values::parse_host;
+
+const REPOSITORY_NAME: Kind = Kind::Name(&["repository"]);
+const HOST: Kind = Kind::Checked("a host's name in quotes: letters, digits, `.`, `_` and `-`", |text| {
+    parse_host(text).map(drop)
+});
+const EXCLUDED: Kind = Kind::CheckedList(PATTERNS, pattern);
+const COMPRESSION: Kind = Kind::Integer(-7, 22);
+const SCHEDULE: Kind = Kind::Checked(calendar::EXPECTED, |text| Calendar::parse(text).map(drop));
+const READ_CONCURRENCY: Kind = Kind::Integer(1, 1024);
+
+keys! {
+    pub struct Settings {
+        /// Defaults for jobs, repositories and options.
+        defaults: Defaults,
+        /// Objectives for all jobs. `lifeboat status` checks them, and `lifeboat watch` raises alarms.
+        objectives: Objectives,
+        /// Repositories, each with a name that --repo understands.
+        repository: BTreeMap<String, RepositorySettings>,
+        /// Jobs, each with a name that `lifeboat backup NAME` runs.
+        job: BTreeMap<String, JobSettings>,
+        /// Retention, drills and checks for other hosts; see lifeboat-fleet(7).
+        fleet: BTreeMap<String, FleetSettings>,
+        /// Settings for all notifications.
+        notify: NotifySettings,
+        /// People, each with a name that rules and groups use.
+        contact: BTreeMap<String, ContactSettings>,
+        /// Several people under one name.
+        group: BTreeMap<String, GroupSettings>,
+        /// Ways to notify people. Secrets are never written here, only where to find them.
+        channel: BTreeMap<String, ChannelSettings>,
+        /// Who is notified next if nobody acknowledges.
+        escalation: BTreeMap<String, EscalationSettings>,
+        /// Your own wording for messages. If several templates match, the first by name is used.
+        template: BTreeMap<String, TemplateSettings>,
+    }
+
+    /// `[defaults]`.
+    pub struct Defaults {
+        /// The default repository.
+        repository: Option<String> = REPOSITORY_NAME,
+        /// The host name recorded in snapshots (default: the machine's own).
+        host: Option<String> = HOST,
+        /// The directory for the local index and catalogue.
+        cache_dir: Option<PathBuf>,
+        /// The directory for pinned fingerprints and journals.
+        state_dir: Option<PathBuf>,
+        /// The memory to stay within; by default a quarter of the machine's.
+        memory_limit: Option<u64>,
+        /// The zstd level.
+        compression: Option<i32> = COMPRESSION,
+        /// How many files to read at once.
+        read_concurrency: Option<usize> = READ_CONCURRENCY,
+    }
+
+    /// `[job.NAME]`.
+    pub struct JobSettings {
+        /// The repository to back up to (default: the default one).
+        repository: Option<String> = REPOSITORY_NAME,
+        /// Files and directories to back up. This, `files_from`, `compose`, `stream` or `database` is required.
+        sources: Vec<PathBuf>,
+        /// Files that list more sources, as for --files-from. They are read after the `before` hooks.
+        files_from: Vec<PathBuf>,
+        /// A project of Docker Compose or podman-compose, by its name or its directory. Its files, volumes and
+        /// bind mounts are backed up, with the images that no registry has.
+        compose: Option<String>,
+        /// Pause the project's containers for a moment, so that its files, with those of any database, are of one instant.
+        /// Without it, the data directory of a database that this job dumps is left out.
+        pause: Option<bool>,
+        /// The longest pause (default: a minute). If that is not enough, the backup is partial.
+        pause_limit: Option<Duration>,
+        /// Leave out live files that are saved in a better way: the data directories of the servers that this job dumps
+        /// whole, and what the projects of other jobs write to, as long as those jobs keep to their schedules.
+        exclude_covered: Option<bool>,
+        /// A program whose output is backed up instead of files.
+        stream: Option<StreamSettings>,
+        /// Databases to dump, with or without files, one table each. Dumps are stored below
+        /// /.lifeboat/databases in the snapshot. See `lifeboat database`.
+        database: Vec<DatabaseSettings>,
+        /// The host name recorded in snapshots.
+        host: Option<String> = HOST,
+        /// Tags of the snapshots.
+        tags: Vec<String> = TAGS,
+        /// Patterns of files to leave out: `*.tmp` and `app/cache` match at any depth, `/srv/tmp` only there.
+        exclude: Vec<String> = EXCLUDED,
+        /// Like `exclude`, but case-insensitive.
+        iexclude: Vec<String> = EXCLUDED,
+        /// Files containing exclude patterns, one per line.
+        exclude_files: Vec<PathBuf>,
+        /// Leave out the contents of directories marked with CACHEDIR.TAG.
+        exclude_caches: Option<bool>,
+        /// Leave out the contents of directories that contain a file with one of these names.
+        exclude_if_present: Vec<String>,
+        /// Leave out files larger than this.
+        exclude_larger_than: Option<u64>,
+        /// Leave out files that have one of these extended attributes.
+        exclude_xattrs: Vec<String>,
+        /// Leave out files with the `d` attribute (chattr +d).
+        nodump: Option<bool>,
+        /// Do not enter other file systems.
+        one_file_system: Option<bool>,
+        /// Do not treat a new ctime as a change.
+        ignore_ctime: Option<bool>,
+        /// Do not treat a new inode number as a change.
+        ignore_inode: Option<bool>,
+        /// Record access times as well.
+        with_atime: Option<bool>,
+        /// The zstd level.
+        compression: Option<i32> = COMPRESSION,
+        /// How many files to read at once.
+        read_concurrency: Option<usize> = READ_CONCURRENCY,
+        /// Capture the system's state as well: disks, boot loader, packages, services, accounts, network.
+        system: Option<bool>,
+        /// Include LUKS headers in the system's state. Anyone who can read a snapshot and knows any
+        /// passphrase that a header ever had can open the disk.
+        luks_headers: Option<bool>,
+        /// Commands that `drill --boot` runs as root in the started machine, each with `sh`. Each has a minute to
+        /// end with 0, and is repeated meanwhile.
+        boot_checks: Vec<String>,
+        /// Units that may fail in that machine, because they need hardware or a network.
+        boot_may_fail: Vec<String>,
+        /// How much time may lie between two scheduled runs of `drill --boot` for this host, such as "90d".
+        boot_every: Option<Duration>,
+        /// Commands that pause writers while the files are read, or while the snapshot below is made.
+        freeze: Option<FreezeSettings>,
+        /// A file system snapshot to read instead of the live files. The original paths are recorded.
+        snapshot: Option<SnapshotSettings>,
+        /// Commands to run before and after the backup, each with `sh -c`. LIFEBOAT_JOB contains the job's
+        /// name. For `after` and `on_failure`, LIFEBOAT_STATUS contains the exit status of the backup,
+        /// LIFEBOAT_SNAPSHOT the id of a new snapshot, and LIFEBOAT_ERROR the error. They do not get the
+        /// variables with the repository's passphrase and the store's credentials. If the job is already
+        /// running, none of them runs.
+        hooks: HookSettings,
+        /// When scheduled backups run, in this machine's time zone; `lifeboat schedule install` activates the
+        /// schedule.
+        schedule: Option<String> = SCHEDULE,
+        /// Which snapshots of this job to keep. Read by `forget`, not by `backup`.
+        retention: RetentionSettings,
+        /// Other hosts whose snapshots of this job `retention` also applies to; "*" means all hosts.
+        retention_hosts: Vec<String> = HOSTS,
+        /// Notification rules for this job's backups.
+        notify: Vec<RuleSettings> = RULES,
+        /// Objectives for this job only, such as { rpo = "2h" }; the rest come from [objectives].
+        objectives: Objectives,
+        /// The job's `rpo`.
+        expect_every: Option<Duration> [former],
+    }
+
+    /// `stream = { … }` of a job.
+    pub struct StreamSettings {
+        /// The name of the output in the snapshot.
+        name: String [required],
+        /// The program and its arguments; no shell is involved.
+        program: Vec<String> [required],
+        /// Take a snapshot even if the program prints nothing, which is otherwise an error.
+        allow_empty: bool,
+    }
+
+    /// `[job.NAME.hooks]`.
+    pub struct HookSettings {
+        /// Run in order before the sources are read; if one fails, the backup does not run.
+        before: Vec<String>,
+        /// Run in order after the backup, even after a failure, if any command of `before` has started: use
+        /// it to undo what `before` does. If one fails, the next still runs.
+        after: Vec<String>,
+        /// Run after `after` if anything failed: the backup, a hook, or the preparation.
+        on_failure: Vec<String>,
+        /// Time limit for each command (default: an hour).
+        timeout: Option<Duration>,
+    }
+}
+
+/// A job with its name.
+pub type Job<'a> = (&'a str, &'a JobSettings);
+
+impl JobSettings {
+    /// Whether the machine can be rebuilt from this job's snapshots.
+    pub fn is_whole_machine(&self) -> bool {
+        self.system == Some(true) && self.sources.iter().any(|source| source.as_os_str() == "/")
+    }
+
+    /// The job's patterns; `home` is for those that begin with `~`.
+    pub fn rules(&self, home: &Home) -> Result<Rules, String> {
+        let files: Result<_, _> = self.exclude_files.iter().map(|file| read_exclude_file(file)).collect();
+        let options = FilterOptions {
+            exclude: self.exclude.clone(),
+            iexclude: self.iexclude.clone(),
+            exclude_files: files.map_err(|error| error.to_string())?,
+            one_file_system: self.one_file_system.unwrap_or(false),
+            home: home.clone(),
+            ..FilterOptions::default()
+        };
+        Ok(Filter::new(options).map_err(|error| error.to_string())?.kept().unwrap_or_default())
+    }
+
+    pub fn boot_wishes(&self) -> BootWishes {
+        BootWishes { checks: self.boot_checks.clone(), may_fail: self.boot_may_fail.clone() }
+    }
+
+    pub fn calendar(&self) -> Option<Calendar> {
+        // The schedule was validated when the configuration was read.
+        Calendar::parse(self.schedule.as_ref()?).ok()
+    }
+
+    /// The age at which the job's backup is overdue: its `rpo`, or else what its schedule implies.
+    pub fn overdue_after(&self) -> Option<Duration> {
+        self.objectives.rpo.or_else(|| Some(Duration::from_secs(self.calendar()?.overdue_hours() * 3600)))
+    }
+}
+
+impl Settings {
+    /// The name of the repository whose hosts `fleet` covers.
+    pub fn repository_of_fleet<'a>(&'a self, fleet: &'a FleetSettings) -> Option<&'a str> {
+        let only = || self.repository.keys().next().filter(|_| self.repository.len() == 1);
+        fleet.repository.as_ref().or(self.defaults.repository.as_ref()).or_else(only).map(String::as_str)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::Settings;
+
+    #[test]
+    fn paths_begin_at_the_file_or_at_home() {
+        let mut settings: Settings = toml::from_str(
+            "[repository.a]\nurl = 'repo'\nidentity_file = '~/key'\n\
+             [[repository.a.replica]]\nname = 'x'\nurl = '~/copy/'\n[repository.b]\nurl = 's3://b/p'\n\
+             [job.j]\nsources = ['~', '/etc', 'here']",
+        )
+        .unwrap();
+        settings.resolve_paths(Path::new("/conf"), &engine::sys::home::Home::new(Some("/home/me".as_ref())));
+        assert_eq!(settings.repository["a"].url, "/conf/repo");
+        assert_eq!(settings.repository["a"].replica[0].url, "/home/me/copy");
+        assert_eq!(settings.repository["a"].identity_file, [Path::new("/home/me/key")]);
+        assert_eq!(settings.repository["b"].url, "s3://b/p");
+        assert_eq!(settings.job["j"].sources, ["/home/me", "/etc", "/conf/here"].map(Path::new));
+    }
+}

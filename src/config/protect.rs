@@ -1,0 +1,73 @@
+//! `[job.NAME.freeze]` and `[job.NAME.snapshot]`: settings and schema for keeping a job's files unchanged
+//! during a backup.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::Deserialize;
+use support::keys;
+use support::schema::keys::Written;
+use support::schema::values::list;
+use support::schema::{Kind, Variant, field, required, variant};
+
+keys! {
+    /// `[job.NAME.freeze]`.
+    pub struct FreezeSettings {
+        /// Commands for `sh -c` that freeze, in order; if one fails, nothing is backed up.
+        freeze: Vec<String>,
+        /// Commands for `sh -c` that thaw. They run once the snapshot is made or, without a snapshot, once
+        /// the files are read. They also run at the deadline or if lifeboat is killed, and may run when
+        /// nothing was frozen.
+        thaw: Vec<String> [required],
+        /// How long anything may stay frozen (default: 60s).
+        deadline: Option<Duration>,
+    }
+}
+
+/// `[job.NAME.snapshot]`.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct SnapshotSettings {
+    pub kind: String,
+    /// Space for changes during the backup.
+    pub size: Option<String>,
+    /// The directory to take a snapshot of.
+    pub of: Option<PathBuf>,
+    #[serde(deserialize_with = "list")]
+    pub create: Vec<String>,
+    pub path: Option<PathBuf>,
+    #[serde(deserialize_with = "list")]
+    pub remove: Vec<String>,
+}
+
+impl Written for SnapshotSettings {
+    const KIND: Kind = Kind::Table(&[required("kind", Kind::Variant(KINDS), "The kind of snapshot.")]);
+}
+
+const KINDS: &[Variant] = &[
+    variant("btrfs", "A subvolume.", &[]),
+    variant(
+        "lvm",
+        "A logical volume.",
+        &[&[field(
+            "size",
+            Kind::Text,
+            "Space for changes while the backup runs, such as \"5G\" (default: \"10%ORIGIN\").",
+        )]],
+    ),
+    variant("zfs", "A dataset.", &[]),
+    variant(
+        "command",
+        "Anything else, by commands of your own.",
+        &[&[
+            required("of", Kind::Path, "The directory, or the block device, to take a snapshot of."),
+            required("create", Kind::Texts, "Commands for `sh -c` that make it."),
+            required("path", Kind::Path, "The path of the snapshot of `of`."),
+            required(
+                "remove",
+                Kind::Texts,
+                "Commands for `sh -c` that remove it; also run if an earlier run was killed.",
+            ),
+        ]],
+    ),
+];

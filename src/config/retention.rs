@@ -1,0 +1,126 @@
+//! Retention policies, with the same names on the command line and in `[job.NAME.retention]`.
+
+use engine::base::duration;
+use engine::maintain::retention::interval::{Interval, Keep};
+use engine::maintain::retention::{Period, Policy};
+use engine::text::zone::Zone;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
+use support::keys;
+use support::schema::Kind;
+use support::schema::keys::Written;
+use support::schema::values::parse_percent;
+
+use crate::values::{parse_tag, parse_time_zone};
+
+pub const TAGS: Kind = Kind::CheckedList("a list of tags, each one word, such as [\"nightly\"]", |text| {
+    parse_tag(text).map(drop)
+});
+
+keys! {
+    /// A policy as written by the user.
+    #[derive(PartialEq, clap::Args)]
+    #[command(next_help_heading = "What to keep")]
+    pub struct RetentionSettings {
+        /// Keep this many of the newest.
+        keep_last: Option<u32> = Kind::Integer(0, 1_000_000) => #[arg(long, value_name = "N")],
+        /// Keep all that are younger than this, such as 14d or 1y6mo.
+        keep_within: Option<Within>
+            => #[arg(long, value_name = "INTERVAL", value_parser = Within::typed)],
+        /// Keep the newest of each of N hours, or of each hour within an interval such as 2d.
+        keep_hourly: Option<Keep>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
+        /// Keep the newest of each of N days, or of each day within an interval; days without a snapshot do
+        /// not count.
+        keep_daily: Option<Keep>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
+        /// Keep the newest of each of N weeks, which begin on Monday, or of each week within an interval.
+        keep_weekly: Option<Keep>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
+        /// Keep the newest of each of N months, or of each month within an interval.
+        keep_monthly: Option<Keep>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
+        /// Keep the newest of each of N quarters, or of each quarter within an interval.
+        keep_quarterly: Option<Keep>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
+        /// Keep the newest of each of N years, or of each year within an interval. For any period, `unlimited`
+        /// keeps one of each for ever.
+        keep_yearly: Option<Keep>
+            => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse, allow_negative_numbers = true)],
+        /// Keep all with this tag, or with any of several tags.
+        keep_tags: Vec<String> = TAGS
+            => #[arg(long = "keep-tag", value_name = "TAG", value_parser = parse_tag)],
+        /// Use the days of this time zone, such as Europe/Berlin, instead of this machine's.
+        time_zone: Option<String> = TIME_ZONE
+            => #[arg(long, value_name = "ZONE", value_parser = parse_time_zone)],
+        /// Forget at most this share of a job's snapshots at once, the youngest first; 25% if not given.
+        ///
+        /// The limit stops a flood of new snapshots from displacing the older ones overnight. It is never
+        /// lower than ten snapshots.
+        max_forget: Option<f64> => #[arg(long, value_name = "P%", value_parser = parse_percent)],
+    }
+}
+
+const TIME_ZONE: Kind = Kind::Checked("the name of a time zone such as \"Europe/Berlin\"", |text| {
+    parse_time_zone(text).map(drop)
+});
+
+/// The value of `keep_within`. The first release took a duration there, so a configuration may have one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Within {
+    interval: Interval,
+    /// True for `6m`, which may be meant as minutes or as months. Nothing is forgotten by it.
+    pub is_unclear: bool,
+}
+
+impl Within {
+    fn typed(text: &str) -> Result<Self, String> {
+        Interval::parse(text).map(|interval| Self { interval, is_unclear: false })
+    }
+
+    fn written(text: &str) -> Result<Self, String> {
+        const CENTURY_MINUTES: u64 = 36_525 * 24 * 60;
+        Self::typed(text).or_else(|why| {
+            let seconds = duration::parse(text).map_err(|_| why)?.as_secs();
+            let is_unclear = text.trim().strip_suffix('m').is_some_and(|count| count.parse::<u64>().is_ok());
+            let minutes = if is_unclear { u64::MAX } else { seconds.div_ceil(60) };
+            let interval = Interval::parse(&format!("{}min", minutes.min(CENTURY_MINUTES)))?;
+            Ok(Self { interval, is_unclear })
+        })
+    }
+}
+
+impl<'de> Deserialize<'de> for Within {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Self::written(&String::deserialize(deserializer)?).map_err(D::Error::custom)
+    }
+}
+
+impl Written for Within {
+    const KIND: Kind =
+        Kind::Checked("an interval such as \"14d\" or \"1y6mo\"", |text| Within::written(text).map(drop));
+}
+
+impl RetentionSettings {
+    pub fn policy(&self) -> Policy {
+        let periods = [
+            (Period::Hour, self.keep_hourly),
+            (Period::Day, self.keep_daily),
+            (Period::Week, self.keep_weekly),
+            (Period::Month, self.keep_monthly),
+            (Period::Quarter, self.keep_quarterly),
+            (Period::Year, self.keep_yearly),
+        ];
+        Policy {
+            heeds_no_loss: false,
+            takes_imported: false,
+            last: self.keep_last,
+            within: self.keep_within.map(|within| within.interval),
+            periods: periods.into_iter().filter_map(|(period, keep)| Some((period, keep?))).collect(),
+            tags: self.keep_tags.clone(),
+            // The name was checked when it was read.
+            zone: self.time_zone.as_deref().and_then(Zone::parse),
+            max_forget_percent: self.max_forget,
+        }
+    }
+}

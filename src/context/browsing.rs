@@ -1,0 +1,251 @@
+//! Helpers for commands that browse snapshots: opening the repository and printing entries.
+//!
+//! With `--json`, long output is one JSON object per line; `find` and `diff` end with a line of counts.
+
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::io::{self, Write};
+use std::path::Path;
+
+use config::values::SnapshotPath;
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::base::time::Clock as _;
+use engine::browse::path::SnapPath;
+use engine::browse::reading::{Reading, root_of};
+use engine::browse::row::{Row, decode_path};
+use engine::browse::walk::{Unreadable, look_through};
+use engine::repo::open::prefetch::Purpose;
+use engine::repo::read::IndexedRepository;
+use engine::repo::read::damage::{self, Kept, KnownDamage};
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::choose::name::SnapshotName;
+use engine::repo::tree::{Entry, EntryKind};
+use engine::sys::clock::SystemClock;
+use engine::sys::parallel;
+use engine::text::{escape, format};
+
+use crate::Context;
+use crate::choosing::{self, FilterArgs};
+use crate::console::Progress;
+use crate::exit::{Failure, Outcome};
+use crate::opening;
+
+/// Maximum number of unreadable directories reported by name.
+const REASONS_LISTED_MAX: usize = 3;
+
+/// An opened repository with its index, and the progress display.
+pub struct Opened<'a> {
+    context: &'a Context,
+    indexed: IndexedRepository,
+    progress: Box<dyn Progress>,
+    /// The snapshots chosen so far, by name, so that each choice is reported once.
+    chosen: RefCell<HashMap<String, Snapshot>>,
+}
+
+impl<'a> Opened<'a> {
+    /// Opens the repository with a key of at least `role`. `doing` names the operation in errors.
+    pub fn new(context: &'a Context, role: Role, doing: &str) -> Result<Self, Failure> {
+        context.interrupt()?;
+        let repository = opening::able(context, None, role, doing)?;
+        let indexed = repository.load_for_reading(Purpose::Other)?;
+        Ok(Self { context, indexed, progress: context.output.progress(), chosen: RefCell::default() })
+    }
+
+    pub fn reading(&self) -> Result<Reading<'_>, Failure> {
+        Ok(Reading {
+            repository: &self.indexed,
+            monitor: &*self.progress,
+            interrupt: self.context.interrupt()?,
+            threads: parallel::workers(0),
+        })
+    }
+
+    /// Finds the snapshot called `name`. Notes about the selection are printed only once.
+    pub fn snapshot(&self, name: &SnapshotName, filter: &FilterArgs) -> Result<Snapshot, Failure> {
+        self.snapshot_for((name, None), filter)
+    }
+
+    fn snapshot_for(
+        &self,
+        wanted: (&SnapshotName, Option<&Path>),
+        filter: &FilterArgs,
+    ) -> Result<Snapshot, Failure> {
+        let key = wanted.0.to_string();
+        if let Some(snapshot) = self.chosen.borrow().get(&key) {
+            return Ok(snapshot.clone());
+        }
+        let snapshot = choosing::choose_for(self.context, &self.reading()?, wanted, filter)?;
+        self.chosen.borrow_mut().insert(key, snapshot.clone());
+        Ok(snapshot)
+    }
+
+    /// Finds the snapshot and the path in `typed`; the path must exist.
+    pub fn place(
+        &self,
+        typed: &SnapshotPath,
+        filter: &FilterArgs,
+        verb: &str,
+    ) -> Result<(Snapshot, SnapPath), Failure> {
+        let snapshot = self.snapshot_for((&typed.snapshot, typed.path.as_deref()), filter)?;
+        let path = choosing::expect_path(&self.reading()?, &snapshot, typed.path.as_deref(), (verb, &[]))?;
+
+        Ok((snapshot, path))
+    }
+
+    /// The named snapshots, oldest first; without names, all that `filter` matches.
+    pub fn snapshots(&self, names: &[SnapshotName], filter: &FilterArgs) -> Result<Vec<Snapshot>, Failure> {
+        Ok(choosing::select(self.context, self.indexed.repository(), names, filter)?.snapshots)
+    }
+
+    /// The newest snapshot of each job on each host.
+    pub fn newest_of_each(&self) -> Result<Vec<Snapshot>, Failure> {
+        let all = FilterArgs::default();
+        let snapshot_list = choosing::select(self.context, self.indexed.repository(), &[], &all)?;
+        let now = SystemClock.now();
+        snapshot_list.wrong_dates(now).iter().for_each(|warning| self.context.output.warn(warning));
+        Ok(snapshot_list.newest_of_each(now).into_iter().cloned().collect())
+    }
+
+    /// Names another snapshot for which `has` is true; see `choosing::other`.
+    pub fn other(&self, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
+        choosing::other(self.indexed.repository(), has)
+    }
+
+    pub fn finish(&self) {
+        self.progress.finish();
+    }
+
+    /// Ends the progress display, and reports unreadable directories.
+    pub fn finish_past(&self, unreadable: &Unreadable) {
+        self.progress.finish();
+        if unreadable.count == 0 {
+            return;
+        }
+        let listed: Vec<&str> =
+            unreadable.reasons.iter().take(REASONS_LISTED_MAX).map(String::as_str).collect();
+        let more = match unreadable.count - listed.len() as u64 {
+            0 => String::new(),
+            more => format!("; and {} more", format::count(more)),
+        };
+        let listed = listed.join("; ");
+        self.context.read_past(&format!("skipped: {listed}{more}; `lifeboat check` lists the damage"));
+    }
+}
+
+impl Drop for Opened<'_> {
+    /// Records newly found damage, however the command ends.
+    fn drop(&mut self) {
+        remember_met(self.context, &self.indexed);
+    }
+}
+
+/// The entry at `path` in `snapshot`, or what it leads to if it is a link; `None` for the root.
+pub fn followed(reading: &Reading<'_>, snapshot: &Snapshot, path: &Path) -> Result<Option<Entry>, Failure> {
+    Ok(look_through(reading, &root_of(snapshot)?, &choosing::path_of(Some(path))?)?)
+}
+
+/// The path of a row as listings print it. It is made from the exact bytes, so that it matches its file as a pattern.
+pub fn listed_path(text: &str, base64: Option<&str>) -> String {
+    escape::bytes(&decode_path(text, base64))
+}
+
+/// Prints one entry, as text or as one JSON object.
+pub fn write_row(out: &mut dyn Write, row: &Row, json: bool, long: bool) -> io::Result<()> {
+    if json {
+        serde_json::to_writer(&mut *out, row)?;
+        return out.write_all(b"\n");
+    }
+    let path = listed_path(&row.path, row.path_base64.as_deref());
+    if !long {
+        return writeln!(out, "{path}");
+    }
+    let owner = row.user.clone().unwrap_or_else(|| row.uid.to_string());
+    let group = row.group.clone().unwrap_or_else(|| row.gid.to_string());
+    let target = row.target.as_deref().map(|to| format!(" -> {}", escape::text(to))).unwrap_or_default();
+    writeln!(
+        out,
+        "{}{} {:<8} {:<8} {:>12} {} {path}{target}",
+        letter(row.kind),
+        mode_text(row.mode),
+        escape::text(&owner),
+        escape::text(&group),
+        row.size,
+        format::timestamp(row.mtime),
+    )
+}
+
+fn letter(kind: EntryKind) -> char {
+    match kind {
+        EntryKind::File => '-',
+        EntryKind::Dir => 'd',
+        EntryKind::Symlink => 'l',
+        EntryKind::Fifo => 'p',
+        EntryKind::Socket => 's',
+        EntryKind::CharDev => 'c',
+        EntryKind::BlockDev => 'b',
+    }
+}
+
+/// Permission bits as `ls -l` shows them.
+fn mode_text(mode: u32) -> String {
+    let mut text = String::with_capacity(9);
+    for (shift, special, with, without) in
+        [(6, 0o4000, 's', 'S'), (3, 0o2000, 's', 'S'), (0, 0o1000, 't', 'T')]
+    {
+        let bits = mode >> shift;
+        text.push(if bits & 4 != 0 { 'r' } else { '-' });
+        text.push(if bits & 2 != 0 { 'w' } else { '-' });
+        text.push(match (bits & 1 != 0, mode & special != 0) {
+            (true, true) => with,
+            (false, true) => without,
+            (true, false) => 'x',
+            (false, false) => '-',
+        });
+    }
+    text
+}
+
+/// Saves the known damage: in the repository if the key allows it, otherwise on this machine.
+pub fn remember_damage(context: &Context, indexed: &IndexedRepository, known: &KnownDamage) {
+    let (repository, before) = (indexed.repository(), indexed.damage());
+    let kept = damage::save(repository, before, known, &choosing::host(context), context.clock.now());
+    let text = match kept {
+        Ok(Kept::InRepository) => return,
+        Ok(Kept::Here(error)) => {
+            let why = Failure::of(error.kind(), &error);
+            format!("the damage found is recorded on this machine only: {}", why.message())
+        }
+        Err(error) => {
+            let why = Failure::of(error.kind(), &error);
+            format!(
+                "the damage found cannot be recorded, and backups will rely on damaged packs: {}",
+                why.message()
+            )
+        }
+    };
+    context.output.warning(&text);
+}
+
+/// Records damage found while reading from `indexed`, if it was not known before.
+pub fn remember_met(context: &Context, indexed: &IndexedRepository) {
+    // Damage seen with `--as-of` says nothing about the repository's current state.
+    if context.global.as_of.is_none()
+        && let Some(known) = indexed.newly_known(context.clock.now())
+    {
+        remember_damage(context, indexed, &known);
+    }
+}
+
+/// How a count ends, after its result, if it has met `missing` chunks without a pack.
+pub fn counted(missing: u64, context: &Context) -> Outcome {
+    if missing == 0 {
+        return Outcome::Done;
+    }
+    let missing = format::counted(missing, "chunk is", "chunks are");
+    let failure = Failure::new(ErrorKind::Damage, format!("{missing} in no known pack"))
+        .hint("run `lifeboat check` to find out which files are affected");
+    // Returning it would print a second JSON document.
+    context.output.warn(&failure.for_people());
+    Outcome::Told(ErrorKind::Damage)
+}

@@ -1,0 +1,39 @@
+//! The way to the person or program that runs a command. The terminal is one; tests bring their own.
+
+use std::fmt::Debug;
+use std::io::Write;
+use std::sync::Arc;
+
+use engine::base::monitor::Monitor;
+use engine::store::counters::Counters;
+use engine::sys::error::SysResult;
+use engine::text::style::Style;
+
+pub trait Console: Debug + Sync {
+    /// Shows a line that is no part of the result.
+    fn say(&self, line: &str);
+    /// Where the result goes.
+    fn out(&self) -> Box<dyn Write>;
+    /// Fails if nobody can be asked.
+    fn ask(&self, prompt: &str) -> SysResult<String>;
+    /// Whether somebody sees what is said, and can answer.
+    fn is_attended(&self) -> bool;
+    fn progress(&self, options: ProgressOptions) -> Box<dyn Progress>;
+}
+
+/// Shows the events of some work until it is finished or dropped.
+pub trait Progress: Monitor {
+    /// Also shows what is sent from now on, to each of `stores` object stores.
+    fn watch_traffic(&self, counters: &Arc<Counters>, stores: u64);
+    /// Ends the display.
+    fn finish(&self);
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ProgressOptions {
+    /// Draw the line: there is a terminal, and `--quiet` was not given.
+    pub draw: bool,
+    /// Print details as well.
+    pub details: bool,
+    pub style: Style,
+}

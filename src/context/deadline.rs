@@ -1,0 +1,40 @@
+//! Ends a process that does not react to an interrupt.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use engine::base::monitor::Interrupt;
+
+/// A guard that, until dropped, exits the process a grace period after an interrupt. For work that is safe to
+/// abort but may block without checking for interrupts, e.g. on a dead mount or a mail server.
+pub struct Deadline(Arc<AtomicBool>);
+
+impl Deadline {
+    /// Grace period for commands with nothing to finish.
+    pub const SHORT: Duration = Duration::from_millis(1500);
+    const LOOK: Duration = Duration::from_millis(100);
+
+    /// Exits the process with `status` once `interrupt` has been set for `grace`.
+    pub fn start(interrupt: &Interrupt, grace: Duration, status: u8) -> Self {
+        let is_over = Arc::new(AtomicBool::new(false));
+        let (interrupt, over) = (interrupt.clone(), Arc::clone(&is_over));
+        thread::spawn(move || {
+            let mut since: Option<Instant> = None;
+            while !over.load(Ordering::Relaxed) {
+                if interrupt.is_set() && since.get_or_insert_with(Instant::now).elapsed() >= grace {
+                    engine::sys::status_line::aside(|| std::process::exit(status.into()));
+                }
+                thread::sleep(Self::LOOK);
+            }
+        });
+        Self(is_over)
+    }
+}
+
+impl Drop for Deadline {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,73 @@
+//! Remembers on which mounted disk a local repository lies, so that a disk that is away can be told from a
+//! repository that is gone.
+//!
+//! The disk is found by device numbers, not in the table of mounts: in the sandbox of a systemd unit, the
+//! repository's own directory is a mount.
+
+use std::fs;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use engine::repo::layout::CONFIG_KEY;
+use engine::store::directory_of;
+use engine::sys::file::{absolute, read_json, write_json};
+use serde::{Deserialize, Serialize};
+
+use crate::{Context, RepositoryChoice};
+
+const FILE_MAX_BYTES: u64 = 64 << 10;
+
+/// What was true of a repository's directory when it was last there.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Disk {
+    /// The mount point, as bytes; empty for the root file system.
+    top: Vec<u8>,
+    owner: u32,
+}
+
+fn file(context: &Context, dir: &Path) -> Option<PathBuf> {
+    let name = blake3::hash(absolute(dir).components().as_path().as_os_str().as_bytes()).to_hex();
+    Some(context.state_dir().ok()?.join("disks").join(&name[..32]))
+}
+
+fn recall(context: &Context, dir: &Path) -> Option<Disk> {
+    read_json(&file(context, dir)?, FILE_MAX_BYTES)
+}
+
+/// Whether `dir` is on another device than its parent.
+fn is_top(dir: &Path) -> bool {
+    let device = |dir: &Path| fs::metadata(dir).ok().map(|found| found.dev());
+    device(dir).zip(dir.parent().and_then(device)).is_some_and(|(own, above)| own != above)
+}
+
+pub fn has_repository(dir: &Path) -> bool {
+    dir.join(CONFIG_KEY).exists()
+}
+
+/// Notes the disks of those stores that are there. Errors are ignored, because every backup tries again.
+pub fn remember(context: &Context, choice: &RepositoryChoice) {
+    let note = |dir: PathBuf| {
+        let real = dir.canonicalize().ok().filter(|real| has_repository(real))?;
+        let top = real.ancestors().find(|above| is_top(above)).map(|top| top.as_os_str().as_bytes().to_vec());
+        let disk = Disk { top: top.unwrap_or_default(), owner: real.metadata().ok()?.uid() };
+        let file = file(context, &dir).filter(|_| recall(context, &dir).as_ref() != Some(&disk))?;
+        write_json(&file, &disk).ok()
+    };
+    for dir in choice.urls().filter_map(directory_of) {
+        note(dir);
+    }
+}
+
+/// Whether the repository in `dir` is missing because nothing is mounted where its disk used to be.
+pub fn is_away(context: &Context, dir: &Path) -> bool {
+    let is_unmounted =
+        |disk: Disk| !disk.top.is_empty() && !is_top(Path::new(std::ffi::OsStr::from_bytes(&disk.top)));
+    !has_repository(dir) && recall(context, dir).is_some_and(is_unmounted)
+}
+
+/// The owner of the repository's directory: now if the repository is there, else when it was last seen.
+pub fn owner(context: &Context, dir: &Path) -> Option<u32> {
+    let now = dir.metadata().ok().filter(|_| has_repository(dir)).map(|found| found.uid());
+    now.or_else(|| Some(recall(context, dir)?.owner))
+}

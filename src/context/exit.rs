@@ -1,0 +1,225 @@
+//! How a command ends: the only place where a failure becomes a message and an exit status.
+//!
+//! A `Failure` holds what the user sees: a kind, a message with the chain of causes, and a hint about what to
+//! do next. It is printed once, at the top level. Lower layers never print errors; `Failure::of` converts
+//! them by walking their sources.
+
+use std::error::Error;
+
+use engine::base::error_kind::{ErrorKind, chain};
+use engine::base::password;
+use engine::repo::remedy::Remedy;
+use engine::text::escape;
+
+pub type CommandResult = Result<Outcome, Failure>;
+
+/// The outcome of a command that did not fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// Success: exit status 0.
+    Done,
+    /// The command already reported a problem, such as damage; this only sets the exit status.
+    Told(ErrorKind),
+}
+
+impl Outcome {
+    pub fn exit_status(self) -> u8 {
+        match self {
+            Outcome::Done => 0,
+            Outcome::Told(kind) => kind.exit_status(),
+        }
+    }
+}
+
+/// A command's failure, printable as human-readable text or as JSON.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    kind: ErrorKind,
+    message: String,
+    hint: Option<String>,
+    remedy: Option<Box<Remedy>>,
+    /// True if standard output was a closed pipe; such a failure is not reported.
+    pub is_broken_pipe: bool,
+    /// True if the message begins with the job that failed.
+    names_job: bool,
+    /// True if nothing at all is where a repository was expected, so that the message advises making one.
+    pub is_vacant: bool,
+    /// True if the repository was deleted from a bucket that keeps versions.
+    pub is_hidden: bool,
+}
+
+impl Failure {
+    /// A failure that the command line itself detected.
+    pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
+        Self {
+            kind,
+            message: password::hidden_in(&message.into()),
+            hint: None,
+            remedy: None,
+            is_broken_pipe: false,
+            names_job: false,
+            is_vacant: false,
+            is_hidden: false,
+        }
+    }
+
+    /// Notes that the message begins with the job that failed.
+    pub fn naming_job(self) -> Self {
+        Self { names_job: true, ..self }
+    }
+
+    /// Makes the message begin with the job `name`.
+    pub fn in_job(self, name: &str) -> Self {
+        if self.names_job { self } else { Self { names_job: true, ..self.context(format!("job {name}")) } }
+    }
+
+    pub fn hidden_if(self, is_hidden: bool) -> Self {
+        Self { is_hidden, ..self }
+    }
+
+    pub fn vacant_if(self, is_vacant: bool) -> Self {
+        Self { is_vacant, ..self }
+    }
+
+    /// A mistake in the command line or the configuration.
+    pub fn usage(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Usage, message)
+    }
+
+    /// Converts an error from a lower layer, with all its sources: "outer: inner: innermost".
+    pub fn of(kind: ErrorKind, error: &(dyn Error + 'static)) -> Self {
+        Self::new(kind, chain(error))
+    }
+
+    /// Standard output could not be written. A closed pipe is normal and ends the command quietly.
+    pub fn output(error: &std::io::Error) -> Self {
+        let is_broken_pipe = error.kind() == std::io::ErrorKind::BrokenPipe;
+        Self {
+            is_broken_pipe,
+            ..Self::new(ErrorKind::Failed, format!("cannot write to standard output: {error}"))
+        }
+    }
+
+    /// Sets the hint about what to do next.
+    pub fn hint(mut self, hint: impl Into<String>) -> Self {
+        self.hint = Some(hint.into());
+        self
+    }
+
+    /// Sets what leads out of the failure, which is also its hint.
+    pub fn remedied_by(self, remedy: Remedy) -> Self {
+        if remedy == Remedy::None {
+            return self;
+        }
+        let hinted = self.hint(remedy.advice(None));
+        Self { remedy: Some(Box::new(remedy)), ..hinted }
+    }
+
+    pub fn remedy(&self) -> Option<&Remedy> {
+        self.remedy.as_deref()
+    }
+
+    /// Appends a hint below any existing hint.
+    pub fn also_hint(self, hint: &str) -> Self {
+        let both = self.hint.as_ref().map_or_else(|| hint.to_owned(), |first| format!("{first}\n{hint}"));
+        self.hint(both)
+    }
+
+    /// Appends a second failure.
+    pub fn and(mut self, other: &Failure) -> Self {
+        self.message = format!("{}\nbesides, {}", self.message, other.message);
+        self
+    }
+
+    /// Prefixes the message with the operation that failed.
+    pub fn context(mut self, what: impl std::fmt::Display) -> Self {
+        self.message = format!("{}: {}", password::hidden_in(&what.to_string()), self.message);
+        self
+    }
+
+    pub fn kind(&self) -> ErrorKind {
+        self.kind
+    }
+
+    /// The message, not yet escaped for a terminal.
+    pub fn message(&self) -> &str {
+        &self.message
+    }
+
+    pub fn exit_status(&self) -> u8 {
+        if self.is_broken_pipe { 0 } else { self.kind.exit_status() }
+    }
+
+    pub fn for_people(&self) -> String {
+        format!("lifeboat: {}\n", self.with_its_hint())
+    }
+
+    /// The message, and the hint on a line of its own.
+    pub fn with_its_hint(&self) -> String {
+        let hint = self.hint.as_ref().map(|hint| format!("\nhint: {}", escape::lines(hint)));
+        format!("{}{}", escape::lines(&self.message), hint.unwrap_or_default())
+    }
+
+    /// The document for standard output with `--json`.
+    pub fn for_scripts(&self) -> String {
+        #[derive(serde::Serialize)]
+        struct Document<'a> {
+            schema: &'a str,
+            kind: &'a str,
+            message: &'a str,
+            hint: Option<&'a str>,
+            remedy: Option<&'a Remedy>,
+        }
+        let document = Document {
+            schema: "lifeboat.error/1",
+            kind: self.kind.as_str(),
+            message: &self.message,
+            hint: self.hint.as_deref(),
+            remedy: self.remedy(),
+        };
+        // These types can always be serialised.
+        serde_json::to_string(&document).unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io;
+
+    use engine::base::error_kind::ErrorKind;
+
+    use super::{Failure, Outcome};
+
+    #[derive(Debug, thiserror::Error)]
+    #[error("cannot read /a\u{1b}[2J")]
+    struct Outer(#[source] io::Error);
+
+    #[test]
+    fn the_chain_of_causes_is_told_once_and_escaped() {
+        let failure = Failure::of(ErrorKind::Damage, &Outer(io::Error::other("the disk is gone")))
+            .hint("call somebody");
+        assert_eq!(
+            failure.for_people(),
+            "lifeboat: cannot read /a\\x1b[2J: the disk is gone\nhint: call somebody\n"
+        );
+        assert_eq!(failure.exit_status(), 4);
+        let document: serde_json::Value = serde_json::from_str(&failure.for_scripts()).unwrap();
+        assert_eq!(document["schema"], "lifeboat.error/1");
+        assert_eq!(document["kind"], "damage");
+        assert_eq!(document["message"], "cannot read /a\u{1b}[2J: the disk is gone");
+    }
+
+    #[test]
+    fn a_closed_pipe_ends_quietly_and_a_full_disk_does_not() {
+        let closed = Failure::output(&io::Error::from(io::ErrorKind::BrokenPipe));
+        assert!(closed.is_broken_pipe);
+        assert_eq!(closed.exit_status(), 0);
+        assert_eq!(Failure::output(&io::Error::from(io::ErrorKind::StorageFull)).exit_status(), 1);
+    }
+
+    #[test]
+    fn what_a_command_told_itself_still_has_its_exit_status() {
+        assert_eq!(Outcome::Told(ErrorKind::Partial).exit_status(), 3);
+        assert_eq!(Outcome::Done.exit_status(), 0);
+    }
+}

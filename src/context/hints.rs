@@ -1,0 +1,333 @@
+//! Turns the library's errors into failures for `?`: the kind gives the exit status, the hint a remedy.
+
+use config::SettingsError;
+use database::error::LoadError;
+use engine::backup::error::BackupError;
+use engine::base::error_kind::ErrorKind;
+use engine::browse::error::BrowseError;
+use engine::crypto::error::CryptoError;
+use engine::filter::FilterError;
+use engine::maintain::check::error::CheckError;
+use engine::maintain::collect::error::CollectError;
+use engine::maintain::lock;
+use engine::remake::error::RemakeError;
+use engine::remake::import::error::ImportError;
+use engine::repo::config::ConfigError;
+use engine::repo::hosts::HostsError;
+use engine::repo::keys::certificate::CertificateError;
+use engine::repo::keys::keyring::KeyError;
+use engine::repo::keys::revoke::RevokeError;
+use engine::repo::keys::slots::SlotError;
+use engine::repo::objects::evidence::EvidenceError;
+use engine::repo::open::OpenError;
+use engine::repo::open::pin::PinError;
+use engine::repo::open::stores::ConnectError;
+use engine::repo::read::ReadError;
+use engine::repo::remedy::Remedy;
+use engine::repo::snapshot::SnapshotError;
+use engine::repo::snapshot::session::SessionError;
+use engine::repo::validity::epoch_store::EpochError;
+use engine::repo::validity::forget::DecisionError;
+use engine::repo::wal::error::WalError;
+use engine::restore::error::RestoreError;
+use engine::restore::source::SourceError;
+use engine::store::error::StoreError;
+use engine::sys::error::SysError;
+use engine::sys::http::HttpError;
+use engine::sys::journal::JournalError;
+use engine::sys::lock::{LockError, holder};
+use engine::text::style::Style;
+use machine::model::ModelError;
+use machine::rebuild::error::RebuildError;
+use monitoring::health::logs::LogError;
+use monitoring::notify::error::NotifyError;
+use recovery::drill::error::DrillError;
+use recovery::plan::error::PlanError;
+use recovery::plan::packages::install_command;
+use recovery::rescue::error::RescueError;
+use recovery::runbook::error::RunbookError;
+
+use crate::exit::Failure;
+
+/// The next step after a restore has found damage.
+pub const DAMAGE_HINT: &str = "`lifeboat check --read-data` lists everything that is lost, and the next \
+                               backup stores again what still exists; if there is another copy of the \
+                               repository, restore from that with --repo";
+
+/// Errors that need no hint.
+macro_rules! without_hint {
+    ($($error:ty),* $(,)?) => { $(
+        impl From<&$error> for Failure {
+            fn from(error: &$error) -> Self {
+                Failure::of(error.kind(), error)
+            }
+        }
+        by_value!($error);
+    )* };
+}
+
+/// Adds by-value conversions, which `?` needs.
+macro_rules! by_value {
+    ($($error:ty),* $(,)?) => { $(
+        impl From<$error> for Failure {
+            fn from(error: $error) -> Self {
+                Failure::from(&error)
+            }
+        }
+    )* };
+}
+
+without_hint! {
+    CertificateError, CheckError, CryptoError, DecisionError, EpochError,
+    EvidenceError, FilterError, HttpError, JournalError, KeyError, LockError, LogError, ModelError, NotifyError,
+    PinError, ReadError, RebuildError, RevokeError, SessionError, SlotError, SnapshotError,
+    HostsError, ImportError, SysError, WalError, lock::LockError,
+}
+
+by_value! { ConnectError, OpenError, PlanError, RemakeError, RunbookError, BrowseError, BackupError, RestoreError, SourceError,
+    SettingsError, CollectError, ConfigError, StoreError,
+}
+
+impl From<&ConfigError> for Failure {
+    fn from(error: &ConfigError) -> Self {
+        let is_vacant = match error {
+            ConfigError::NoRepository { .. } => true,
+            ConfigError::Store { source } => Failure::from(&**source).is_vacant,
+            _ => false,
+        };
+        Failure::of(error.kind(), error)
+            .vacant_if(is_vacant)
+            .hidden_if(matches!(error, ConfigError::Deleted { .. }))
+    }
+}
+
+impl From<&StoreError> for Failure {
+    fn from(error: &StoreError) -> Self {
+        Failure::of(error.kind(), error).vacant_if(matches!(error, StoreError::NoStore { .. }))
+    }
+}
+
+impl From<&ConnectError> for Failure {
+    fn from(error: &ConnectError) -> Self {
+        match error {
+            ConnectError::Store(cause) => cause.into(),
+            ConnectError::NoReplica(cause) => Failure::from(cause).context(error),
+            ConnectError::Set(_) => Failure::of(error.kind(), error),
+        }
+    }
+}
+
+impl From<&CollectError> for Failure {
+    fn from(error: &CollectError) -> Self {
+        let failure = Failure::of(error.kind(), error).remedied_by(error.remedy());
+        match error {
+            CollectError::Damaged { .. } if error.remedy() == Remedy::Repair => {
+                failure.also_hint("if the data is gone for good, that step is `lifeboat repair --snapshots`")
+            }
+            _ => failure,
+        }
+    }
+}
+
+impl From<&OpenError> for Failure {
+    fn from(error: &OpenError) -> Self {
+        let failure = Failure::of(error.kind(), error);
+        match error {
+            OpenError::Pin(PinError::Other { .. } | PinError::Damaged { .. }) => failure.hint(
+                "if the fingerprint matches the one `lifeboat init` showed, pass it to `lifeboat key trust`",
+            ),
+            OpenError::Config(ConfigError::Fingerprint { .. }) => {
+                failure.hint("compare with what `lifeboat init` showed, and correct the configuration")
+            }
+            OpenError::Config(error) => failure.vacant_if(Failure::from(error).is_vacant),
+            OpenError::Store(error) => failure.vacant_if(Failure::from(error).is_vacant),
+            OpenError::Slot(SlotError::NoIdentity { .. }) => {
+                failure.hint("name a key with --identity, --passphrase-file or LIFEBOAT_PASSPHRASE")
+            }
+            OpenError::Slot(SlotError::NothingOpens { .. }) => failure.hint(
+                "if this key has opened it before, its slot was removed or lost: with a restorer's key, \
+                 `lifeboat check` reports a lost slot, and `lifeboat key add` makes a new one",
+            ),
+            _ => failure,
+        }
+    }
+}
+
+impl From<&BrowseError> for Failure {
+    fn from(error: &BrowseError) -> Self {
+        match error {
+            BrowseError::Output(error) => Failure::output(error),
+            error if error.kind() == ErrorKind::Damage => Failure::of(error.kind(), error).hint(DAMAGE_HINT),
+            error => Failure::of(error.kind(), error),
+        }
+    }
+}
+
+impl From<&BackupError> for Failure {
+    fn from(error: &BackupError) -> Self {
+        match error {
+            BackupError::Open(error) => error.into(),
+            BackupError::Lock(LockError::Busy { pid, .. }) => {
+                let who = holder(*pid);
+                Failure::new(ErrorKind::Busy, format!("these sources are being backed up already ({who})"))
+            }
+            BackupError::Empty { .. } => {
+                Failure::of(error.kind(), error).hint("add --allow-empty if that is intended")
+            }
+            error => Failure::of(error.kind(), error),
+        }
+    }
+}
+
+impl From<&RemakeError> for Failure {
+    fn from(error: &RemakeError) -> Self {
+        match error {
+            RemakeError::Write(error) => error.into(),
+            RemakeError::Read(error) => error.into(),
+            error => Failure::of(error.kind(), error),
+        }
+    }
+}
+
+impl From<&RestoreError> for Failure {
+    fn from(error: &RestoreError) -> Self {
+        let failure = Failure::of(error.kind(), error);
+        if let RestoreError::Refused(refusal) = error {
+            return failure.hint(refusal.remedy());
+        }
+        match error.kind() {
+            ErrorKind::Interrupted => failure.hint("run the same command again to continue where it stopped"),
+            ErrorKind::Waiting => failure.hint(WARM_UP_HINT),
+            ErrorKind::Damage => failure.hint(DAMAGE_HINT),
+            _ => failure,
+        }
+    }
+}
+
+impl From<LoadError> for Failure {
+    fn from(error: LoadError) -> Self {
+        Failure::new(error.kind, engine::text::escape::lines(&error.why).into_owned())
+    }
+}
+
+impl From<&PlanError> for Failure {
+    fn from(error: &PlanError) -> Self {
+        let failure = Failure::of(error.kind(), error);
+        match error {
+            PlanError::Changed { .. } => {
+                failure.hint("build the plan again, or add --accept-changes if you know the reason")
+            }
+            PlanError::Unconfirmed { disk, image } => failure.hint(match image {
+                Some(path) => format!("to allow it, add --confirm {path}, or apply the plan on a terminal"),
+                None => format!(
+                    "look at {disk} with lsblk; if it is the right one, add --confirm with its serial number \
+                     or device node, or apply the plan on a terminal"
+                ),
+            }),
+            PlanError::UnconfirmedSystem { machine } => {
+                failure.hint(format!("to allow it, add --confirm {machine}, or run it on a terminal"))
+            }
+            PlanError::Busy(_) => {
+                failure.hint("wait for the other run; `lifeboat plan show` does not disturb it")
+            }
+            PlanError::Restore { source: RestoreError::Refused(refusal), .. } => {
+                failure.hint(refusal.remedy())
+            }
+            PlanError::Cold { .. } => failure.hint(WARM_UP_HINT_OF_PLAN),
+            PlanError::Speed { .. } => failure.hint("use --warm-up=standard or --warm-up=bulk"),
+            PlanError::NoStep { .. } => failure.hint("`lifeboat plan show` lists them"),
+            PlanError::NoPlan { .. } => {
+                failure.hint("`lifeboat plan build PLANFILE` makes one and prints its id")
+            }
+            PlanError::Broken { .. } => failure.hint("build it again from its plan file"),
+            PlanError::PastRun { .. } | PlanError::Log(_) => {
+                failure.hint("--restart starts again; first check what the earlier run has done")
+            }
+            _ if error.kind() == ErrorKind::Interrupted && !matches!(error, PlanError::Interrupted) => {
+                failure.hint("run the same command again to continue")
+            }
+            _ => failure,
+        }
+    }
+}
+
+impl From<&DrillError> for Failure {
+    fn from(error: &DrillError) -> Self {
+        match error {
+            DrillError::Rescue(error) => error.into(),
+            DrillError::Plan(error) => error.into(),
+            DrillError::Browse(error) => error.into(),
+            DrillError::Room { .. } => Failure::of(error.kind(), error)
+                .hint("name another directory with --dir, or restore a part of the files with --sample 5%"),
+            error => Failure::of(error.kind(), error),
+        }
+    }
+}
+by_value!(DrillError);
+
+impl From<&RescueError> for Failure {
+    fn from(error: &RescueError) -> Self {
+        match error {
+            RescueError::Plan(error) => error.into(),
+            RescueError::Uninstalled { programs } => {
+                let command = install_command(programs).unwrap_or_else(|| "install them".into());
+                Failure::of(error.kind(), error).hint(format!("nothing was changed; first: {command}"))
+            }
+            RescueError::Browse(error) => error.into(),
+            error => Failure::of(error.kind(), error),
+        }
+    }
+}
+by_value!(RescueError);
+
+impl From<&RunbookError> for Failure {
+    fn from(error: &RunbookError) -> Self {
+        let failure = Failure::of(error.kind(), error);
+        match error {
+            RunbookError::NoRunbook { .. } => failure
+                .hint("`lifeboat runbook list` shows what there is, `lifeboat runbook init` writes starters"),
+            RunbookError::Mistakes { name } => {
+                failure.hint(format!("`lifeboat runbook lint {name}` lists them"))
+            }
+            RunbookError::NoRun { .. } => {
+                failure.hint("`lifeboat runbook history` lists the runs of this machine")
+            }
+            RunbookError::Over { run, .. } => {
+                failure.hint(format!("`lifeboat runbook report {run}` shows it"))
+            }
+            RunbookError::Journal(_) if error.kind() == ErrorKind::Damage => failure.hint(
+                "the journal cannot be trusted after that line; compare with the copy in the repository: \
+                 `lifeboat runbook report RUN --repository`",
+            ),
+            _ => failure,
+        }
+    }
+}
+
+impl From<&SourceError> for Failure {
+    fn from(error: &SourceError) -> Self {
+        Failure::of(error.kind, error)
+    }
+}
+
+/// Shows the first mistakes of a configuration, and where the others are listed.
+impl From<&SettingsError> for Failure {
+    fn from(error: &SettingsError) -> Self {
+        const SHOWN: usize = 3;
+        let failure = Failure::of(error.kind(), error);
+        let SettingsError::Mistakes { path, mistakes } = error else { return failure };
+        let shown: Vec<String> =
+            mistakes.iter().take(SHOWN).map(|mistake| mistake.for_people(path, Style::default())).collect();
+        let failure = Failure::new(error.kind(), format!("{error}\n{}", shown.concat().trim_end()));
+        if mistakes.len() > SHOWN { failure.hint("lifeboat config check lists them all") } else { failure }
+    }
+}
+
+/// The hint for a restore that needs packs in cold storage.
+pub const WARM_UP_HINT: &str = "--plan lists them; --warm-up requests them from cold storage (for a fee), waits, \
+     and restores: --warm-up=bulk is the cheapest, --warm-up=expedited the fastest";
+
+/// The hint for `plan apply`.
+pub const WARM_UP_HINT_OF_PLAN: &str = "`plan show` lists them; --warm-up requests them from cold storage (for a \
+     fee), waits, and continues: --warm-up=bulk is the cheapest, --warm-up=expedited the fastest. Nothing \
+     is requested twice: simply repeat the command";

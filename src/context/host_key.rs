@@ -1,0 +1,47 @@
+//! The key that `host add` makes for a host.
+//!
+//! It stays in the state directory, so that a second run writes the same file.
+//! It gives a thief of this machine nothing: the restorer's key that is needed here can make any other.
+
+use engine::base::secret::SecretText;
+use engine::crypto::recipients::SlotRecipient;
+use engine::crypto::x25519::Identity;
+use engine::repo::hosts;
+use engine::repo::keys::slots::NewSlot;
+use engine::repo::keys::slots::repeat::{self, Held};
+use engine::repo::open::Repository;
+use engine::sys::file::{atomic_write, create_private_dir, fitting_name, read_text};
+
+use crate::exit::Failure;
+use crate::joining::Invitation;
+
+const KEY_MAX_BYTES: u64 = 4096;
+
+/// The key that was made for the host before, unless it has been removed since; or else a new one.
+pub fn identity(
+    adds_another: bool,
+    earlier: Option<&Invitation>,
+    repository: &Repository,
+    new: &NewSlot<'_>,
+) -> Result<Identity, Failure> {
+    let directory = repository.state_dir().join("hosts");
+    let file = directory.join(fitting_name(new.host, "key"));
+    let kept =
+        read_text(&file, KEY_MAX_BYTES).ok().and_then(|text| Identity::parse(&SecretText::new(text)).ok());
+    for identity in earlier.and_then(Invitation::identity).into_iter().chain(kept) {
+        if let Held::Yes(_) = repeat::find(repository, &SlotRecipient::X25519(identity.to_recipient()), new)?
+        {
+            return Ok(identity);
+        }
+    }
+    let members = hosts::overview(repository, new.created)?.members;
+    if !adds_another && members.iter().any(|one| one.host == new.host && one.key_since.is_some()) {
+        let text = format!("{} already has a key, which was made elsewhere or for another group", new.host);
+        return Err(Failure::usage(text)
+            .hint("--another-key adds a second one; `lifeboat key remove` takes the first away"));
+    }
+    let identity = Identity::generate();
+    create_private_dir(&directory)?;
+    atomic_write(&file, identity.to_secret_text().expose().as_bytes())?;
+    Ok(identity)
+}

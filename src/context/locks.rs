@@ -1,0 +1,101 @@
+//! What the commands for Object Lock share: the stores one by one, and how failures are shown.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use engine::base::error_kind::ErrorKind;
+use engine::maintain::lock::extend::ObjectFailure;
+use engine::maintain::lock::ledger::Ledger;
+use engine::maintain::lock::windows::{Ages, Windows};
+use engine::maintain::lock::{self, LockError, Place, hidden_log, renew};
+use engine::repo::open::Repository;
+use engine::repo::open::stores::Expect;
+use engine::repo::snapshot::choose::Skipped;
+use engine::text::format;
+
+use crate::exit::Failure;
+use crate::opening;
+use crate::{Context, RepositoryChoice};
+
+/// Opens each store of `choice` separately. A replica that cannot be opened is reported and skipped.
+pub fn places(context: &Context, choice: &RepositoryChoice) -> Result<Vec<Place>, Failure> {
+    let client = opening::store(context, choice, Expect::Anything)?;
+    let members = client.store().replicas().into_iter().flat_map(|replicas| replicas.set().members());
+    for (member, why) in members.filter_map(|member| Some((member, member.trouble()?))) {
+        context.output.warning(&format!("replica {} is left out: {why}", member.spec.name));
+    }
+    Ok(Place::all(&client, context.interrupt_flag())?)
+}
+
+/// The ages up to which locks are renewed; `typed` is that of `--window`.
+pub fn ages(typed: Option<Duration>, choice: &RepositoryChoice, places: &[Place]) -> Ages {
+    Windows { snapshots: typed.or(choice.windows.snapshots), ..choice.windows }.ages(places)
+}
+
+/// A store's cached retention dates; losing them only costs a few more requests.
+pub fn ledger(context: &Context, place: &Place) -> Ledger {
+    context.local_paths().map_or_else(|_| Ledger::default(), |local| Ledger::of(&local, place))
+}
+
+/// Renews the locks of `repository` as a backup does, for a command that adds snapshots in its stead.
+pub fn renew(context: &Context, repository: &Repository, windows: Windows) -> Result<(), Failure> {
+    let (client, interrupt) = (repository.client(), context.interrupt_flag());
+    if Place::all(client, interrupt)?.iter().all(|place| place.policy().is_none()) {
+        return Ok(());
+    }
+    let packs = lock::load_index(repository.clone())?.index().live_packs();
+    for unlocked in renew::relied_on(client, None, &packs, windows, &context.local_paths()?, interrupt) {
+        report_failures(context, &unlocked.store, &unlocked.objects);
+        if !unlocked.is_for_old_policy() {
+            let text = format!("not all in {} is locked: see `lifeboat lock audit`", unlocked.store);
+            context.skip(&Skipped { text, kind: ErrorKind::Objective });
+        }
+    }
+    Ok(())
+}
+
+/// Makes a recovery of the clusters `systems` to their latest state partial, if a bucket hides the end of a log.
+pub fn tell_of_hidden_log(context: &Context, repository: &Repository, systems: BTreeSet<u64>) {
+    for system in systems {
+        let places = Place::all(repository.client(), context.interrupt_flag()).map_err(LockError::Store);
+        match places.and_then(|places| hidden_log::end(&places, repository, system)) {
+            Ok(None) => {}
+            Ok(Some(name)) => {
+                let text = format!(
+                    "the WAL of the cluster {system} went on to the WAL segment {name}, but its end was deleted: the \
+                     newest transactions are missing; `lifeboat recover` brings them back"
+                );
+                context.skip(&Skipped { text, kind: ErrorKind::Partial });
+            }
+            // Nothing may keep the rest from being recovered.
+            Err(error) => context.output.warning(Failure::from(&error).message()),
+        }
+    }
+}
+
+/// The error for a lock command when no store has a lock policy.
+pub fn no_policy() -> Failure {
+    Failure::usage("no store of this repository locks its objects").hint(
+        "put lock = \"governance\" or \"compliance\" into [repository.NAME.s3], or ?lock=… into the URL; \
+         `lifeboat store probe` shows whether the bucket supports it",
+    )
+}
+
+/// Reports objects that could not be locked.
+pub fn report_failures(context: &Context, store: &str, troubles: &[ObjectFailure]) {
+    const SHOWN: usize = 5;
+    let (forbidden, troubles): (Vec<_>, Vec<_>) = troubles.iter().partition(|one| one.is_forbidden);
+    if !forbidden.is_empty() {
+        context.output.warning(&format!(
+            "the policy of {store} allows no locks on epoch records, decisions and notes about hosts; print it \
+             again with `lifeboat store policy`"
+        ));
+    }
+    for failure in troubles.iter().take(SHOWN) {
+        context.output.warning(&format!("{} is not locked as it should be: {}", failure.key, failure.why));
+    }
+    if let Some(more) = troubles.len().checked_sub(SHOWN).filter(|more| *more > 0) {
+        let more = format::counted(more as u64, "more object", "more objects");
+        context.output.warning(&format!("{more} in {store} not locked as they should be"));
+    }
+}

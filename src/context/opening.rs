@@ -1,0 +1,472 @@
+//! Opens a repository: its store, the identities, and the repository itself.
+
+use std::os::unix::fs::MetadataExt as _;
+use std::sync::Arc;
+
+use config::model::JobSettings;
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::base::saved;
+use engine::base::secret::SecretText;
+use engine::base::time::Clock as _;
+use engine::crypto::identities::{IdentitySet, unlock_file};
+use engine::crypto::prompts::Prompts;
+use engine::repo::census::{Census, take};
+use engine::repo::config::{Config, ConfigError};
+use engine::repo::keys::revoke;
+use engine::repo::keys::slots::SlotError;
+use engine::repo::keys::slots::export::{Exported, is_export};
+use engine::repo::objects::copies;
+use engine::repo::open::pin::Known;
+use engine::repo::open::prefetch::{self, Purpose};
+use engine::repo::open::stores::{ConnectError, Expect, Stores, connect, load_config};
+use engine::repo::open::{LocalPaths, OpenError, Repository, check_fingerprint};
+use engine::repo::rotation::CarriedKeys;
+use engine::repo::snapshot::clock;
+use engine::store;
+use engine::store::client::Client;
+use engine::store::error::StoreError;
+use engine::store::place::Scheme;
+use engine::store::tuning::Tuning;
+use engine::sys::clock::SystemClock;
+use engine::sys::file::read_bounded;
+use engine::sys::meta::owners::Owners;
+use engine::sys::{process, status_line, terminal};
+use engine::text::{escape, format};
+use zeroize::Zeroizing;
+
+use crate::exit::Failure;
+use crate::secrets::{PassphraseSource, TRIES};
+use crate::{Context, RepositoryChoice};
+use crate::{disks, rotation, wear};
+
+const IDENTITY_MAX_BYTES: u64 = 1 << 20;
+
+/// Asks on the terminal, if there is one.
+#[derive(Clone, Copy, Debug)]
+pub struct TerminalPrompts;
+
+impl Prompts for TerminalPrompts {
+    fn message(&self, text: &str) {
+        status_line::say(&escape::lines(text));
+    }
+
+    fn confirm(&self, text: &str, yes: &str, no: Option<&str>) -> Option<bool> {
+        self.message(text);
+        let choice = match no {
+            Some(no) => format!("Type 1 for {yes}, 2 for {no}: "),
+            None => format!("Type 1 for {yes}: "),
+        };
+        let answer = terminal::read_passphrase(&escape::lines(&choice)).ok()?;
+        match answer.expose() {
+            "1" => Some(true),
+            "2" if no.is_some() => Some(false),
+            _ => None,
+        }
+    }
+
+    fn text(&self, description: &str) -> Option<String> {
+        self.passphrase(description).map(|text| text.expose().to_owned())
+    }
+
+    fn passphrase(&self, description: &str) -> Option<SecretText> {
+        terminal::read_passphrase(&format!("{}: ", escape::lines(description))).ok()
+    }
+}
+
+/// Terminal prompts for any input needed to unlock a key.
+pub fn prompts() -> Arc<dyn Prompts> {
+    Arc::new(TerminalPrompts)
+}
+
+/// The store of `choice`, or the set of its replicas.
+pub fn store(context: &Context, choice: &RepositoryChoice, expect: Expect<'_>) -> Result<Client, Failure> {
+    context.limit_memory()?;
+    let local = context.local_paths().ok();
+    let was_here = |location: &str| local.as_ref().is_some_and(|paths| was_used(paths, location));
+    let (parity, observer) = (context.parity(choice)?, Some(wear::observer(context, choice)));
+    let tuning = &Tuning { parity, observer, ..choice.tuning.clone() };
+    let replicas = &rotation::expected_replicas(context, choice);
+    let client = connect(
+        &Stores { tuning, replicas, ..choice.stores() },
+        expect,
+        local.as_ref(),
+        context.interrupt_flag(),
+    )
+    .map_err(|error| match &error {
+        ConnectError::Store(StoreError::NoStore { location }) if was_here(location) => {
+            gone(context, location)
+        }
+        ConnectError::Store(cause) => another_users(&choice.url, cause).unwrap_or_else(|| cause.into()),
+        error => error.into(),
+    })?;
+    if matches!(expect, Expect::Repository) {
+        rotation::welcome(context, choice, &client);
+    }
+    Ok(client)
+}
+
+/// One store of `choice` by itself, whatever it holds.
+pub fn single(context: &Context, choice: &RepositoryChoice, url: &str) -> Result<Client, Failure> {
+    Ok(connect(&choice.stores().only(url), Expect::Anything, None, context.interrupt_flag())?)
+}
+
+fn was_used(paths: &LocalPaths, location: &str) -> bool {
+    let known = Known::of(&paths.state, location);
+    // A fingerprint in the configuration takes the place of the pin.
+    matches!(known.pinned(), Ok(Some(_))) || CarriedKeys::load(&known).config().is_some()
+}
+
+/// The error for a repository that has disappeared, most likely because its disk is not mounted.
+fn gone(context: &Context, location: &str) -> Failure {
+    let what = format!("there is no repository at {location}, where this machine has used one");
+    if Scheme::of(location).is_bucket() {
+        return Failure::new(ErrorKind::NoRepository, what)
+            .hint("put back a copy; if it is gone for good, `lifeboat init` makes a new one");
+    }
+    let what = format!("{what}: is its disk mounted?");
+    let add = rotation::add_command(context, location);
+    Failure::new(ErrorKind::NoRepository, what).hint(match store::directory_of(location) {
+        Some(dir) if disks::is_away(context, &dir) => "nothing is mounted there now; mount it, and run this again".into(),
+        _ if Scheme::of(location).has_policy() => {
+            "mount it, or put back a copy; if it is gone for good, `lifeboat init` makes a new one".into()
+        }
+        _ => format!("mount it, or put back a copy; if this is a new disk, which replaces the old one or takes turns with it: `{add}`"),
+    })
+}
+
+/// If access was denied to another user's directory, returns an error that names the owner.
+fn another_users(url: &str, error: &StoreError) -> Option<Failure> {
+    let StoreError::Denied { .. } = error else { return None };
+    let path = store::directory_of(url)?;
+    let owner = std::fs::metadata(&path).ok()?.uid();
+    if owner == process::own_ids().0 {
+        return None;
+    }
+    let name = Owners::new().user_name(owner).map_or_else(|| owner.to_string(), |name| name.to_string());
+    let path = escape::path(&path);
+    Some(Failure::new(error.kind(), format!("{path} belongs to {name}; run this as {name}")))
+}
+
+/// A repository's config, or the reason why it cannot be read.
+pub type LoadedConfig = Result<Config, ConfigError>;
+
+/// Opens the store or replica set of `choice`, and loads the repository's config.
+pub fn in_use(context: &Context, choice: &RepositoryChoice) -> Result<(Client, LoadedConfig), Failure> {
+    let client = store(context, choice, Expect::Repository)?;
+    let config = load_config(&client);
+    Ok((client, config))
+}
+
+/// The keys that may open a repository.
+#[derive(Debug, Default)]
+pub struct Credentials {
+    /// Identities and passphrases for key slots.
+    pub identities: IdentitySet,
+    /// Exported keys, which need no slot.
+    pub exports: Vec<Exported>,
+}
+
+impl Credentials {
+    fn of_files(choice: &RepositoryChoice) -> Result<Self, Failure> {
+        let mut credentials = Self::default();
+        for path in &choice.identity_files {
+            let contents = Zeroizing::new(read_bounded(path, IDENTITY_MAX_BYTES).map_err(|error| {
+                Failure::of(ErrorKind::Key, &error)
+                    .context("the identity file")
+                    .hint("give an existing identity file, or a passphrase with --passphrase-file FILE")
+            })?);
+            credentials.add_file(&contents, &escape::path(path))?;
+        }
+        Ok(credentials)
+    }
+
+    fn add_file(&mut self, contents: &[u8], name: &str) -> Result<(), Failure> {
+        let unlocked = unlock_file(contents, name, &prompts())?;
+        let contents = unlocked.as_ref().map_or(contents, |unlocked| unlocked.as_slice());
+        let flush = |text: String| SecretText::new(saved::flush_left(&Zeroizing::new(text)));
+        match saved::text(contents).map(flush) {
+            Ok(text) if is_export(text.expose()) => {
+                let exported = Exported::parse(&text);
+                let refused = |error: SlotError| Failure::from(&error).context(name);
+                self.exports.push(exported.map_err(refused)?);
+            }
+            _ => self.identities.add(IdentitySet::parse(contents, name, &prompts())?),
+        }
+        Ok(())
+    }
+
+    /// Loads the identity files and the passphrase, prompting for a passphrase if neither is given.
+    pub fn of(choice: &RepositoryChoice) -> Result<Self, Failure> {
+        let mut credentials = Self::of_files(choice)?;
+        let asked = choice.identity_files.is_empty().then_some(PassphraseSource::Terminal);
+        if let Some(source) = choice.passphrase.clone().or(asked) {
+            credentials.identities.add(passphrase(&source, choice)?);
+        }
+        Ok(credentials)
+    }
+}
+
+/// An identity set holding only the passphrase read from `source`.
+pub fn passphrase(source: &PassphraseSource, choice: &RepositoryChoice) -> Result<IdentitySet, Failure> {
+    Ok(IdentitySet::passphrase(read_passphrase(source, choice)?))
+}
+
+/// Reads the passphrase of `choice`. A terminal prompt first lists any missing configured keys.
+pub fn read_passphrase(source: &PassphraseSource, choice: &RepositoryChoice) -> Result<SecretText, Failure> {
+    let prompt = format!("Passphrase for {}: ", escape::text(&choice.url));
+    if choice.lost_keys.is_empty() || *source != PassphraseSource::Terminal {
+        return source.read(&prompt);
+    }
+    let lost: Vec<String> = choice.lost_keys.iter().map(escape::path).collect();
+    let lost = format!("the configuration names a key that is not on this machine: {}", lost.join(", "));
+    source.read(&format!("lifeboat: {lost}\n{prompt}")).map_err(|failure| match failure.kind() {
+        ErrorKind::Key => failure.context(&lost).hint(
+            "give another key with --identity FILE or LIFEBOAT_IDENTITY_FILE, or a passphrase with \
+             --passphrase-file FILE or LIFEBOAT_PASSPHRASE_FILE",
+        ),
+        _ => failure,
+    })
+}
+
+/// Opens the chosen repository, preferably through a slot of `role`.
+pub fn repository(context: &Context, job: Option<&JobSettings>, role: Role) -> Result<Repository, Failure> {
+    chosen(context, &context.repository(job)?, role)
+}
+
+/// Like [`repository`], and asks early for what a backup or a restore reads first.
+pub fn repository_for(
+    context: &Context,
+    job: Option<&JobSettings>,
+    purpose: Purpose,
+) -> Result<Repository, Failure> {
+    let role = if purpose == Purpose::Restore { Role::Restorer } else { Role::Writer };
+    chosen_for(context, &context.repository(job)?, role, purpose)
+}
+
+/// Opens the chosen repository with a key of at least `role`. `doing` names the operation in errors.
+pub fn able(
+    context: &Context,
+    job: Option<&JobSettings>,
+    role: Role,
+    doing: &str,
+) -> Result<Repository, Failure> {
+    let repository = repository(context, job, role)?;
+    repository.keyring().need(role, doing)?;
+    Ok(repository)
+}
+
+/// Opens the chosen repository to change or delete what others have stored. Refuses a removed key, whose slot
+/// can reappear from a replica that was offline during the removal.
+pub fn changing(
+    context: &Context,
+    job: Option<&JobSettings>,
+    role: Role,
+    doing: &str,
+) -> Result<Repository, Failure> {
+    refuse_single_replica(context, job, doing)?;
+    let repository = able(context, job, role, doing)?;
+    let epoch = revoke::refuse(repository.client(), repository.keyring())?;
+    if let Some(text) = clock::behind(context.clock.now(), [epoch.time].into_iter()) {
+        context.output.warning(&text);
+    }
+    Ok(repository)
+}
+
+/// Fails if the chosen store is one replica of a configured repository.
+pub fn refuse_single_replica(
+    context: &Context,
+    job: Option<&JobSettings>,
+    doing: &str,
+) -> Result<(), Failure> {
+    let choice = context.repository(job)?;
+    let Some(name) = context.replicated_with(&choice.url).filter(|_| choice.replicas.is_empty()) else {
+        return Ok(());
+    };
+    let text = format!("{doing} on a single replica of {name} could destroy data that the others need");
+    Err(Failure::usage(text).hint(format!("use --repo {name}")))
+}
+
+/// True if the record of a snapshot is gone, and nobody has accepted that.
+pub fn has_lost_records(context: &Context, repository: &Repository) -> Result<bool, Failure> {
+    Ok(warn_of_losses(context, &census(context, repository)?))
+}
+
+/// The census of the repository, at the time of `--as-of` if that is given.
+pub fn census(context: &Context, repository: &Repository) -> Result<Census, Failure> {
+    Ok(if context.global.as_of.is_some() { take::past(repository) } else { take::now(repository) }?)
+}
+
+/// Says so, and returns true, if `census` has a loss that nobody has accepted.
+pub fn warn_of_losses(context: &Context, census: &Census) -> bool {
+    warn_if_lost(context, census.open_losses().next().is_some())
+}
+
+/// Like [`warn_of_losses`], for the verdict of a census.
+pub fn warn_if_lost(context: &Context, is_lost: bool) -> bool {
+    if is_lost {
+        context
+            .output
+            .warn("the record of a snapshot is lost and cannot be rebuilt; `lifeboat check` says more");
+    }
+    is_lost
+}
+
+/// Opens the repository `choice`.
+pub fn chosen(context: &Context, choice: &RepositoryChoice, role: Role) -> Result<Repository, Failure> {
+    chosen_for(context, choice, role, Purpose::Other)
+}
+
+fn chosen_for(
+    context: &Context,
+    choice: &RepositoryChoice,
+    role: Role,
+    purpose: Purpose,
+) -> Result<Repository, Failure> {
+    let paths = context.local_paths()?;
+    let client = store(context, choice, Expect::Repository)?;
+    prefetch::beside_config(&client, &paths.state, role);
+    let config = match load_config(&client) {
+        Ok(config) => config,
+        Err(error) => return without_config(context, choice, client, paths, &error),
+    };
+    let pinned = choice.fingerprint.as_deref();
+    // Before asking for a passphrase, make sure that this is the right repository.
+    check_fingerprint(&client, &config, pinned, &paths)?;
+    rotation::admit(context, (&client, &config), purpose == Purpose::Backup)?;
+    prefetch::beside_key(&client, &paths.state, &config, purpose);
+    let repository = if choice.identity_files.is_empty()
+        && matches!(choice.passphrase, None | Some(PassphraseSource::Terminal))
+    {
+        open_by_hand(&client, &config, choice, role, &paths)?
+    } else {
+        open_with(client, config, &Credentials::of(choice)?, role, pinned, paths)?
+    };
+    warn_of_loss(context, &repository);
+    Ok(repository)
+}
+
+/// Opens a repository with a passphrase typed at the terminal, asking again after a typo.
+fn open_by_hand(
+    client: &Client,
+    config: &Config,
+    choice: &RepositoryChoice,
+    role: Role,
+    paths: &LocalPaths,
+) -> Result<Repository, Failure> {
+    let mut tries = TRIES;
+    loop {
+        let typed = passphrase(&PassphraseSource::Terminal, choice)?;
+        let (client, config, pinned) = (client.clone(), config.clone(), choice.fingerprint.as_deref());
+        let opened = Repository::open(client, config, &typed, role, pinned, paths.clone());
+        tries -= 1;
+        match opened {
+            Err(OpenError::Slot(SlotError::WrongPassphrase { .. })) if tries > 0 => {
+                prompts().message("This passphrase does not open the repository; try again.");
+            }
+            opened => return opened.map_err(Failure::from),
+        }
+    }
+}
+
+/// Opens a repository given its config: with a matching exported key, or else through a key slot.
+pub fn open_with(
+    client: Client,
+    mut config: Config,
+    credentials: &Credentials,
+    role: Role,
+    pinned: Option<&str>,
+    paths: LocalPaths,
+) -> Result<Repository, Failure> {
+    let id = config.public.id;
+    let own = credentials.exports.iter().find(|export| export.public().id == id);
+    let opened = match own {
+        Some(export) => {
+            export.complete(&mut config);
+            let keyring = export.keyring(&config, SystemClock.now())?;
+            Repository::from_parts(client, config, keyring, pinned, paths)
+        }
+        None if credentials.identities.is_empty() && !credentials.exports.is_empty() => {
+            return Err(Failure::new(
+                ErrorKind::Key,
+                format!("the exported key belongs to another repository; this one has the id {id}"),
+            ));
+        }
+        None => Repository::open(client, config, &credentials.identities, role, pinned, paths),
+    };
+    opened.map_err(Failure::from)
+}
+
+/// Opens a repository whose config is lost. This needs an exported key, which contains the same data.
+pub fn without_config(
+    context: &Context,
+    choice: &RepositoryChoice,
+    client: Client,
+    paths: LocalPaths,
+    error: &ConfigError,
+) -> Result<Repository, Failure> {
+    let failure = match (error.kind(), context.global.as_of) {
+        // With `--as-of`, do not suggest creating a repository.
+        (ErrorKind::NoRepository, Some(time)) => {
+            let (place, time) = (client.location(), format::rfc3339(time));
+            Failure::new(ErrorKind::NoRepository, format!("there was no repository at {place} at {time} yet"))
+                .hint("name a later time; times without a zone are those of this machine")
+        }
+        // The repository was used before, so suggest mounting its disk rather than creating a new one.
+        (ErrorKind::NoRepository, None)
+            if matches!(error, ConfigError::NoRepository { .. }) && was_used(&paths, &client.location()) =>
+        {
+            gone(context, &client.location())
+        }
+        _ => Failure::from(error),
+    };
+    let lost = matches!(error.kind(), ErrorKind::NoRepository | ErrorKind::Damage);
+    let is_foreign = matches!(error, ConfigError::Foreign { .. } | ConfigError::Occupied { .. });
+    if !lost || is_foreign || choice.identity_files.is_empty() {
+        return Err(failure);
+    }
+    let credentials = Credentials::of_files(choice)?;
+    let Some(export) = credentials.exports.first() else { return Err(failure) };
+    let (config, keyring) = export.rebuild_config(context.clock.now())?;
+    if !copies::is_of(&client, &keyring)? {
+        let text = format!("the exported key belongs to another repository than {}", client.location());
+        return Err(if error.kind() == ErrorKind::Damage {
+            Failure::new(ErrorKind::Key, text)
+        } else {
+            failure
+        });
+    }
+    let opened = Repository::from_parts(client, config, keyring, choice.fingerprint.as_deref(), paths)?;
+    context.output.note(&format!(
+        "lifeboat: warning: {}; using the settings in the exported key instead",
+        escape::lines(failure.message())
+    ));
+    warn_of_loss(context, &opened);
+    Ok(opened)
+}
+
+/// Warns if the repository has lost snapshots that this machine made. The repository may have been rolled
+/// back, in which case `latest` may be an older snapshot. Every command repeats the warning until it is
+/// acknowledged.
+fn warn_of_loss(context: &Context, repository: &Repository) {
+    if context.global.as_of.is_some() {
+        return;
+    }
+    let lost = take::lost_heads(repository);
+    let Some(first) = lost.first() else { return };
+    context.has_lost_snapshots.set(true);
+    let options: Vec<String> = lost.iter().map(|key| format!("--accept {key}")).collect();
+    let location = repository.client().location();
+    let is_disk =
+        repository.client().store().replicas().is_none() && Scheme::of(&location) == Scheme::Directory;
+    let copy = if is_disk {
+        "; for a copy that takes turns with its original, see lifeboat-rotating-disks(7)"
+    } else {
+        ""
+    };
+    context.output.warning(&format!(
+        "the repository has lost {first}, which this machine made; somebody may have replaced it with an \
+         older state{copy}; if it was removed on purpose, run `lifeboat check {}`",
+        options.join(" ")
+    ));
+}

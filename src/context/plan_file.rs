@@ -1,0 +1,31 @@
+//! Reads a plan file, and reports its mistakes and warnings.
+
+use std::path::Path;
+
+use engine::base::error_kind::ErrorKind;
+use engine::sys::file::read_text;
+use engine::text::escape;
+use recovery::plan::file::check::{check, warnings};
+use recovery::plan::file::model::PlanFile;
+use support::schema::mistake;
+
+use crate::Context;
+use crate::exit::Failure;
+
+const FILE_MAX_BYTES: u64 = 4 << 20;
+
+pub fn read(path: &Path, context: &Context) -> Result<(String, PlanFile), Failure> {
+    let source = read_text(path, FILE_MAX_BYTES).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
+    let shown = escape::path(path);
+    let mistakes = match check(&source) {
+        Ok(file) => {
+            warnings(&source).iter().for_each(|warning| context.output.warning(&warning.in_a_line(path)));
+            return Ok((source, file));
+        }
+        Err(mistakes) => mistakes,
+    };
+    let told: Vec<String> =
+        mistakes.iter().map(|mistake| mistake.for_people(path, context.output.style)).collect();
+    let count = mistake::count(&mistakes);
+    Err(Failure::usage(format!("the plan file {shown} has {count}\n{}", told.concat().trim_end())))
+}

@@ -1,0 +1,137 @@
+//! The files that must survive the loss of the site: the configuration, and the runbooks and plans beside it.
+//!
+//! They are stored in the repository in the same way as published runbooks. They contain no secrets, only
+//! references to secrets.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use config::check::check;
+use engine::base::time::Clock as _;
+use engine::repo::keys::certificate::ANY_HOST;
+use engine::repo::open::Repository;
+use engine::sys::clock::SystemClock;
+use engine::sys::file::{atomic_write, create_private_dir, read_bounded};
+use recovery::runbook::{library, lint};
+use serde::Serialize;
+
+use crate::Context;
+use crate::choosing::own_host;
+use crate::exit::Failure;
+
+/// The published name of a host's configuration, whatever the file is called.
+pub const CONFIGURATION: &str = "lifeboat.toml";
+pub const RUNBOOKS: &str = "runbooks";
+/// Marker file in the state directory; see [`mark_recovered`].
+pub const RECOVERED: &str = "recovered";
+/// Identifies plan files without parsing them, because even an invalid plan is worth publishing.
+const PLAN_SCHEMA: &str = "lifeboat.plan-file/";
+/// Maximum size of the local record of the last publication.
+const NOTE_MAX_BYTES: u64 = 4096;
+
+pub struct SiteFiles {
+    pub host: String,
+    /// File contents by published name. Runbooks are shared by all hosts; other files are per host.
+    pub texts: BTreeMap<String, String>,
+    /// Files that cannot be used, with the reason.
+    pub left_out: Vec<String>,
+}
+
+#[derive(Serialize)]
+pub struct Row {
+    pub name: String,
+    pub version: u64,
+    pub is_new: bool,
+}
+
+impl Row {
+    pub fn sentence(&self) -> String {
+        let what = if self.is_new { "published as" } else { "is unchanged:" };
+        format!("{} {what} version {}", self.name, self.version)
+    }
+}
+
+impl SiteFiles {
+    /// Reads the configuration at `path`, and the files beside it.
+    pub fn read(path: &Path, context: &Context) -> Result<Self, Failure> {
+        let host = own_host(context)?;
+        let dir = path.parent().unwrap_or(Path::new(""));
+        let mut texts = BTreeMap::from([(format!("{CONFIGURATION}@{host}"), library::load(path)?)]);
+        let (mut runbooks, mut left_out) = (BTreeMap::new(), Vec::new());
+        let beside = library::files(dir).into_iter().filter(|(_, file)| file != path);
+        for (name, file) in beside {
+            match library::load(&file) {
+                Ok(text) if text.contains(PLAN_SCHEMA) => {
+                    texts.insert(format!("{name}.toml@{host}"), text);
+                }
+                Ok(_) => {}
+                Err(error) => left_out.push(error.to_string()),
+            }
+        }
+        for (name, file) in library::files(&dir.join(RUNBOOKS)) {
+            match library::load(&file) {
+                Ok(text) => drop(runbooks.insert(name, text)),
+                Err(error) => left_out.push(error.to_string()),
+            }
+        }
+        let known = lint::Context { runbooks: runbooks.clone(), ..lint::Context::default() };
+        for (name, text) in runbooks {
+            if lint::has_errors(&lint::lint(&name, &text, &known).1) {
+                left_out
+                    .push(format!("runbook {name} has mistakes; `lifeboat runbook lint {name}` lists them"));
+            } else {
+                texts.insert(name, text);
+            }
+        }
+        Ok(Self { host, texts, left_out })
+    }
+
+    /// Publishes the files that are missing from `repository` or have changed.
+    pub fn publish(&self, repository: &Repository) -> Result<Vec<Row>, Failure> {
+        let keyring = repository.keyring();
+        let signer = if keyring.host() == ANY_HOST { &self.host } else { keyring.host() };
+        let mut rows = Vec::new();
+        for (name, text) in &self.texts {
+            let (version, is_new) = library::publish(repository, signer, name, text, SystemClock.now())?;
+            rows.push(Row { name: name.clone(), version, is_new });
+        }
+        Ok(rows)
+    }
+
+    /// True if exactly these files were the last ones published to the repository `title`.
+    pub fn are_published(&self, title: &str, context: &Context) -> Result<bool, Failure> {
+        let noted = read_bounded(&note(context)?, NOTE_MAX_BYTES).unwrap_or_default();
+        Ok(noted == self.digest(title).as_bytes())
+    }
+
+    /// Records that these files are published, so that the next check need not query the repository.
+    pub fn remember(&self, title: &str, context: &Context) -> Result<(), Failure> {
+        Ok(atomic_write(&note(context)?, self.digest(title).as_bytes())?)
+    }
+
+    /// A hash of the files and the repository.
+    pub fn digest(&self, title: &str) -> String {
+        // The debug format separates names and texts unambiguously, and is only compared with itself.
+        blake3::hash(format!("{title:?} {:?}", self.texts).as_bytes()).to_hex().to_string()
+    }
+}
+
+/// The recovery point objective of a job in the configuration that `host` has published, if it can be read.
+pub fn rpo(repository: &Repository, host: &str, job: &str) -> Option<Duration> {
+    let name = format!("{CONFIGURATION}@{host}");
+    let found = library::fetch(repository.client(), repository.keyring(), &name, None).ok()?;
+    let settings = check(&found.published.text).ok()?;
+    settings.job.get(job)?.objectives.or(&settings.objectives).rpo
+}
+
+/// Records that this machine's configuration may come from a lost one, whose repositories exist somewhere.
+pub fn mark_recovered(context: &Context) -> Result<(), Failure> {
+    let state = context.state_dir()?;
+    create_private_dir(&state)?;
+    Ok(atomic_write(&state.join(RECOVERED), b"")?)
+}
+
+fn note(context: &Context) -> Result<PathBuf, Failure> {
+    Ok(context.state_dir()?.join("published"))
+}

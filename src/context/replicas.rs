@@ -1,0 +1,139 @@
+//! Reports on the state of a repository's replicas.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::base::error_kind::ErrorKind;
+use engine::maintain::collect;
+use engine::maintain::replicas::catch_up;
+use engine::repo::open::stores::FIRST_ANSWER_LIMIT;
+use engine::repo::remedy::Remedy;
+use engine::store::client::Client;
+use engine::store::replicas::status::{ReplicaState, SetState};
+use engine::store::replicas::{ReplicatedStore, Set};
+use engine::text::format;
+use serde::Serialize;
+
+use crate::exit::{Failure, Outcome};
+use crate::{Context, RepositoryChoice};
+
+/// `choice`, but giving up quickly on a replica that has never responded: the others can stand in for it.
+pub fn impatient(choice: &RepositoryChoice) -> RepositoryChoice {
+    let mut quick = choice.clone();
+    quick.tuning.first_answer_limit = FIRST_ANSWER_LIMIT;
+    quick
+}
+
+pub fn no_replicas() -> Failure {
+    Failure::usage("this repository has one store, and no replicas")
+        .hint("name further stores in the configuration: [[repository.NAME.replica]] with name and url")
+}
+
+/// Makes every listing depend on all required replicas, and fails if one is already known to be away. That is
+/// necessary before snapshots are declared invalid: the missing replica may have the last copy of one.
+pub fn demand_all(client: &Client) -> Result<(), Failure> {
+    Ok(collect::replicas::demand_all(client)?)
+}
+
+pub fn set_of(client: &Client) -> Result<&Arc<Set>, Failure> {
+    client.store().replicas().map(ReplicatedStore::set).ok_or_else(no_replicas)
+}
+
+/// Like [`catch_up::finish`], for a command that runs every few seconds: it lists nothing, and waits only briefly.
+pub fn linger(client: &Client, context: &Context) {
+    let briefly = Duration::from_secs(2);
+    catch_up::within(client, context.interrupt_flag(), briefly, briefly);
+    let state = client.store().replicas().map(|replicas| replicas.set().state());
+    warn(context, client, state.as_ref());
+}
+
+/// Prints one warning per replica problem, and returns the notes collected during the run.
+pub fn warn(context: &Context, client: &Client, state: Option<&SetState>) -> Vec<String> {
+    let Some(replicas) = client.store().replicas() else { return Vec::new() };
+    let notes = replicas.set().take_notes();
+    for note in &notes {
+        context.output.warning(note);
+    }
+    let state = state.cloned().unwrap_or_else(|| replicas.set().state());
+    warn_of_gaps(context, client);
+    for replica in state.replicas.iter().filter(|replica| replica.is_reachable && replica.state != "ok") {
+        let error = replica.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
+        let queued = queued(replica);
+        context.output.warning(&format!("replica {} is {}{queued}{error}", replica.name, replica.state));
+    }
+    if state.thin_snapshots > 0 {
+        context.output.warn(&format!(
+            "warning: {} on fewer than {} replicas; `lifeboat replica status` names them",
+            format::counted(state.thin_snapshots, "snapshot is", "snapshots are"),
+            state.write_quorum,
+        ));
+    }
+    notes
+}
+
+/// Warns about each unreachable replica, and says whether snapshots may be missing.
+pub fn warn_of_gaps(context: &Context, client: &Client) {
+    let Some(replicas) = client.store().replicas() else { return };
+    let gap = if replicas.set().is_incomplete() { "; newer snapshots may be missing" } else { "" };
+    let lost = unreachable(client);
+    for replica in &lost {
+        let error = replica.error.as_ref().map(|error| format!(" ({error})")).unwrap_or_default();
+        let queued = queued(replica);
+        context.output.warning(&format!("replica {} is unreachable{error}{queued}{gap}", replica.name));
+    }
+    if lost.is_empty() && !gap.is_empty() {
+        context.output.warn("warning: too few replicas answered in time; newer snapshots may be missing");
+    }
+}
+
+/// `remedy`; or if nothing else is left to do, the sync of a replica that is away.
+pub fn or_sync(client: &Client, remedy: Remedy) -> Remedy {
+    match (remedy, client.away().into_iter().next()) {
+        (Remedy::None, replica @ Some(_)) => Remedy::Sync { replica },
+        (remedy, _) => remedy,
+    }
+}
+
+pub fn unreachable(client: &Client) -> Vec<ReplicaState> {
+    let state = client.store().replicas().map(|replicas| replicas.set().state());
+    let replicas = state.map(|state| state.replicas).unwrap_or_default();
+    replicas.into_iter().filter(|replica| !replica.is_reachable).collect()
+}
+
+fn queued(replica: &ReplicaState) -> String {
+    match replica.queued_objects {
+        0 => String::new(),
+        count => format!("; {} queued for it", format::counted(count, "object is", "objects are")),
+    }
+}
+
+/// A report with the state of the replicas.
+#[derive(Serialize)]
+pub struct WithReplicas<'a, T> {
+    #[serde(flatten)]
+    pub report: &'a T,
+    /// The state of the replicas, if there are several.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replicas: Option<&'a SetState>,
+}
+
+/// Ends a command that changed the repository, warning about replicas that may have missed writes.
+pub fn ended(context: &Context, client: &Client) -> Outcome {
+    let state = client.store().replicas().map(|replicas| replicas.set().state());
+    warn(context, client, state.as_ref());
+    // Unlike a backup, such a command does not catch up replicas that were already behind.
+    let has_missed =
+        |replica: &ReplicaState| !replica.is_reachable || replica.missed_objects > 0 && replica.state != "ok";
+    match state {
+        Some(state) if state.replicas.iter().any(has_missed) => Outcome::Told(ErrorKind::Degraded),
+        _ => Outcome::Done,
+    }
+}
+
+/// The outcome of a successful command, considering the state of the replicas.
+pub fn outcome(state: Option<&SetState>) -> Outcome {
+    match state {
+        Some(state) if state.is_degraded() => Outcome::Told(ErrorKind::Degraded),
+        _ => Outcome::Done,
+    }
+}

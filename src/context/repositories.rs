@@ -1,0 +1,286 @@
+//! Chooses a command's repository, with its keys and the options of its stores.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use config::KEY_FILE;
+use config::hours;
+use config::model::JobSettings;
+use config::repository::RepositorySettings;
+use engine::maintain::lock::windows::Windows;
+use engine::repo::open::stores::Stores;
+use engine::store::place;
+use engine::store::replicas::spec::{PRIMARY, ReadPolicy, ReplicaSpec, Role, SetOptions};
+use engine::store::side::share::Share;
+use engine::store::tuning::{Notice, Rates, Tuning};
+use support::schema::mistake::nearest;
+
+use crate::exit::Failure;
+use crate::secrets::{OtherKeys, PassphraseSource};
+use crate::{Context, ON_TRIAL, RepositoryChoice};
+
+impl Context {
+    /// The repository to use: given by flag, variable, job or default, or the only one in the configuration.
+    pub fn repository(&self, job: Option<&JobSettings>) -> Result<RepositoryChoice, Failure> {
+        let settings = self.settings()?;
+        if let Some(url) = self.named_repository()? {
+            return match settings.repository.get_key_value(&url) {
+                Some((name, repository)) => Ok(self.choice(name, repository)),
+                None => match nearest(&url, settings.repository.keys().map(String::as_str)) {
+                    Some(near) if !url.contains('/') => {
+                        Err(Failure::usage(format!("there is no repository {url}"))
+                            .hint(format!("did you mean {near}? Write ./{url} for a directory")))
+                    }
+                    _ => {
+                        // What this machine records about a repository must not depend on how it is spelled.
+                        let name = self.configured_at(&url).map(|(name, _)| name.clone());
+                        Ok(RepositoryChoice { name, ..self.choice_at(url) })
+                    }
+                },
+            };
+        }
+        let name = job.and_then(|job| job.repository.as_ref()).or(settings.defaults.repository.as_ref());
+        let only = || Some(settings.repository.iter().next()?).filter(|_| settings.repository.len() == 1);
+        let entry = name.map_or_else(only, |name| settings.repository.get_key_value(name));
+        match entry {
+            Some((name, repository)) => Ok(self.choice(name, repository)),
+            None if settings.repository.is_empty() => Err(Failure::usage("no repository is named").hint(
+                "name one with --repo DIR or LIFEBOAT_REPO, or put a [repository.NAME] into lifeboat.toml",
+            )),
+            None => {
+                let names: Vec<&str> = settings.repository.keys().map(String::as_str).collect();
+                Err(Failure::usage("the configuration has several repositories and no default")
+                    .hint(format!("choose one with --repo: {}", names.join(", "))))
+            }
+        }
+    }
+
+    /// The name of the configured repository that has the store `url` among its replicas.
+    pub fn replicated_with(&self, url: &str) -> Option<&str> {
+        let has_it =
+            |choice: RepositoryChoice| choice.replicas.iter().any(|one| place::is_same(&one.url, url));
+        let mut all = self.settings().ok()?.repository.iter();
+        all.find(|(name, repository)| has_it(self.choice(name, repository))).map(|(name, _)| name.as_str())
+    }
+
+    /// The value of `--repo`, or else of `LIFEBOAT_REPO`.
+    pub fn named_repository(&self) -> Result<Option<String>, Failure> {
+        let named = match &self.global.repo {
+            Some(url) if url.is_empty() => return Err(Failure::usage("--repo is empty")),
+            Some(url) => Some(url.clone()),
+            None => {
+                let variable =
+                    self.environment.get("LIFEBOAT_REPO").map(|value| value.to_owned().into_string());
+                variable.transpose().map_err(|_| Failure::usage("LIFEBOAT_REPO is not UTF-8 text"))?
+            }
+        };
+        Ok(named.map(|url| self.address(&url)))
+    }
+
+    /// A second repository. Uses `keys` if given, else its configured keys, else the first repository's.
+    pub fn other_repository(&self, url: &str, keys: &OtherKeys) -> Result<RepositoryChoice, Failure> {
+        let settings = self.settings()?;
+        let url = self.address(url);
+        let mut choice = match settings.repository.get_key_value(&url) {
+            Some((name, repository)) => {
+                let mut choice = self.choice(name, repository);
+                if !repository.identity_file.is_empty() || PassphraseSource::of_settings(repository).is_some()
+                {
+                    choice.take_keys(repository);
+                }
+                choice
+            }
+            None => self.choice_at(url),
+        };
+        if let Some((identity_files, passphrase)) = keys.given() {
+            (choice.identity_files, choice.passphrase) = (identity_files, passphrase);
+        }
+        choice.as_of = None;
+        Ok(choice)
+    }
+
+    /// The address of a repository as it was typed, with the home directory written out.
+    pub fn address(&self, url: &str) -> String {
+        self.environment.home().address(url, Path::new(""))
+    }
+
+    /// The table of `choice` in the configuration, if it has one.
+    pub fn settings_of(&self, choice: &RepositoryChoice) -> Option<&RepositorySettings> {
+        self.settings().ok()?.repository.get(choice.name.as_ref()?)
+    }
+
+    fn configured_at(&self, url: &str) -> Option<(&String, &RepositorySettings)> {
+        self.settings()
+            .ok()?
+            .repository
+            .iter()
+            .find(|(_, one)| one.replica.is_empty() && place::is_same(&one.url, url))
+    }
+
+    /// The key file that `setup` has made for the repository at `url`, which then has no passphrase to ask for. The
+    /// key of a host that has joined a fleet does not count: it has few rights, and must not gain more.
+    pub fn key_of_setup(&self, url: &str) -> Option<&Path> {
+        let file = self.configured_at(url)?.1.identity_file.first()?;
+        (file.ends_with(KEY_FILE) && file.exists() && self.is_made_by_setup()).then_some(file)
+    }
+
+    fn choice_at(&self, url: String) -> RepositoryChoice {
+        let mut choice = self.keys(RepositoryChoice { url, ..RepositoryChoice::default() }, None);
+        if choice.identity_files.is_empty() && choice.passphrase.is_none() {
+            choice.identity_files.extend(self.key_of_setup(&choice.url).map(Path::to_owned));
+        }
+        choice
+    }
+
+    fn choice(&self, name: &str, repository: &RepositorySettings) -> RepositoryChoice {
+        let choice = RepositoryChoice {
+            name: Some(name.to_owned()),
+            fingerprint: repository.fingerprint.clone(),
+            replicas: replicas(repository),
+            windows: Windows { snapshots: repository.lock_window, evidence: repository.lock_evidence },
+            warm_up_command: repository.warm_up_command.clone(),
+            set: SetOptions {
+                write_quorum: repository.write_quorum,
+                read_policy: repository
+                    .read_policy
+                    .as_deref()
+                    .and_then(ReadPolicy::parse)
+                    .unwrap_or_default(),
+                ..SetOptions::default()
+            },
+            url: repository.url.clone(),
+            ..RepositoryChoice::default()
+        };
+        self.keys(choice, Some(repository))
+    }
+
+    /// Fills in the store options and the keys that open the repository.
+    fn keys(
+        &self,
+        mut choice: RepositoryChoice,
+        repository: Option<&RepositorySettings>,
+    ) -> RepositoryChoice {
+        choice.tuning = self.tuning(repository);
+        choice.as_of = self.global.as_of;
+        let flags = (self.global.identity.clone(), PassphraseSource::of_flags(&self.global));
+        let variable = self.environment.path("LIFEBOAT_IDENTITY_FILE");
+        let variables = (Vec::from_iter(variable), PassphraseSource::of_environment(&self.environment));
+        for (identity_files, passphrase) in [flags, variables] {
+            if !identity_files.is_empty() || passphrase.is_some() {
+                // Use only the explicit key: a fallback would hide that it does not open the repository.
+                return RepositoryChoice { identity_files, passphrase, ..choice };
+            }
+        }
+        if let Some(repository) = repository {
+            choice.take_keys(repository);
+        }
+        if choice.identity_files.is_empty() && choice.passphrase.is_none() {
+            let credential = |name| Some(self.environment.path("CREDENTIALS_DIRECTORY")?.join(name));
+            let there = |name| credential(name).filter(|path| path.exists());
+            choice.identity_files.extend(there("lifeboat.identity"));
+            choice.passphrase = there("lifeboat.passphrase").map(PassphraseSource::File);
+        }
+        choice
+    }
+
+    /// The options for using a store.
+    pub fn tuning(&self, repository: Option<&RepositorySettings>) -> Tuning {
+        let (global, none) = (&self.global, RepositorySettings::default());
+        let settings = repository.unwrap_or(&none);
+        let mut tuning = Tuning { counters: Arc::clone(&self.counters), ..Tuning::default() };
+        tuning.upload_bytes_per_second =
+            global.limit_upload.or(settings.limit_upload).filter(|limit| *limit > 0);
+        tuning.download_bytes_per_second =
+            global.limit_download.or(settings.limit_download).filter(|limit| *limit > 0);
+        let typed = Rates { upload: global.limit_upload, download: global.limit_download };
+        tuning.timetable = hours::timetable(&settings.hours, typed);
+        if let Some(connections) = global.connections.or(settings.connections) {
+            tuning.connections_max = usize::from(connections);
+        }
+        if let Some(retries) = settings.retries {
+            tuning.attempts = retries.saturating_add(1);
+        }
+        if let Some(deadline) = settings.retry_deadline {
+            tuning.retry_deadline = deadline;
+        }
+        tuning.ca_bundle = self.environment.path("AWS_CA_BUNDLE");
+        tuning.certificates =
+            self.environment.path("HOME").map(|home| home.join(".aws/lifeboat-certificates"));
+        tuning.habits = self.cache_dir().ok().map(|cache| cache.join("habits"));
+        tuning.uses_proxy = true;
+        tuning.ssh.logins = self.environment.path("HOME").map(|home| home.join(".ssh/lifeboat"));
+        tuning.ssh.may_prompt = self.output.console.is_attended() && !self.output.json;
+        tuning.ssh.shares_nothing =
+            !tuning.ssh.may_prompt && self.state_dir().is_ok_and(|state| state.join(ON_TRIAL).exists());
+        let output = self.output;
+        tuning.notice = Some(Notice(Arc::new(move |text| output.note(&format!("lifeboat: {text}")))));
+        tuning
+    }
+
+    /// How much parity new objects of `choice` get, if the variable or the configuration says so.
+    pub fn parity(&self, choice: &RepositoryChoice) -> Result<Option<Share>, Failure> {
+        let variable =
+            self.environment.get("LIFEBOAT_PARITY").map(|text| text.to_string_lossy().into_owned());
+        let mut all = self.settings()?.repository.iter();
+        let own = all.clone().find(|(name, _)| Some(*name) == choice.name.as_ref());
+        let own = own.or_else(|| all.find(|(_, one)| place::is_same(&one.url, &choice.url)));
+        // The configuration was checked when it was read.
+        let parse =
+            |text: String| Share::parse(&text).map_err(|why| Failure::usage(why).context("LIFEBOAT_PARITY"));
+        variable.or_else(|| own?.1.parity.clone()).map(parse).transpose()
+    }
+}
+
+impl RepositoryChoice {
+    /// The repository's configured name, or else its URL without options.
+    pub fn title(&self) -> String {
+        let address = || self.url.split('?').next().unwrap_or(&self.url).to_owned();
+        self.name.clone().unwrap_or_else(address)
+    }
+
+    /// Uses the configured keys. Missing files are only recorded, because another key may still work.
+    fn take_keys(&mut self, repository: &RepositorySettings) {
+        let is_lost = |path: &PathBuf| matches!(path.try_exists(), Ok(false));
+        (self.lost_keys, self.identity_files) = repository.identity_file.iter().cloned().partition(is_lost);
+        self.passphrase = match PassphraseSource::of_settings(repository) {
+            Some(PassphraseSource::File(path)) if is_lost(&path) => {
+                self.lost_keys.push(path);
+                None
+            }
+            source => source,
+        };
+    }
+
+    pub fn urls(&self) -> impl Iterator<Item = &str> {
+        let one = self.replicas.is_empty().then_some(self.url.as_str());
+        one.into_iter().chain(self.replicas.iter().map(|spec| spec.url.as_str()))
+    }
+
+    pub fn stores(&self) -> Stores<'_> {
+        let Self { url, replicas, set, tuning, as_of, .. } = self;
+        Stores { url, replicas, set: *set, tuning, as_of: *as_of }
+    }
+}
+
+/// The configured replicas of a repository; empty if it has only one store.
+fn replicas(repository: &RepositorySettings) -> Vec<ReplicaSpec> {
+    if repository.replica.is_empty() {
+        return Vec::new();
+    }
+    let role = |word: &Option<String>| word.as_deref().and_then(Role::parse).unwrap_or_default();
+    let first = ReplicaSpec {
+        name: repository.replica_name.clone().unwrap_or_else(|| PRIMARY.into()),
+        url: repository.url.clone(),
+        zone: repository.replica_zone.clone(),
+        role: role(&repository.replica_role),
+        weight: repository.replica_weight.unwrap_or(1),
+    };
+    let others = repository.replica.iter().map(|replica| ReplicaSpec {
+        name: replica.name.clone(),
+        url: replica.url.clone(),
+        zone: replica.zone.clone(),
+        role: role(&replica.role),
+        weight: replica.weight.unwrap_or(1),
+    });
+    std::iter::once(first).chain(others).collect()
+}

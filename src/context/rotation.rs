@@ -1,0 +1,327 @@
+//! Notes which disk is at a repository's address, and carries the keys from one to the next; see `repo::rotation`.
+//!
+//! Replicas have one config, so a disk among them has its label in a file. Only `status` relies on that one.
+
+use std::collections::HashSet;
+use std::path::Path;
+
+use engine::base::error_kind::{ErrorKind, chain};
+use engine::base::monitor::Local;
+use engine::base::role::Role;
+use engine::repo::config::Config;
+use engine::repo::config::disk::DiskLabel;
+use engine::repo::keys::revoke::revoke;
+use engine::repo::keys::slots::list_slots;
+use engine::repo::open::pin::Known;
+use engine::repo::open::{Repository, check_fingerprint};
+use engine::repo::read::wear::Wear;
+use engine::repo::rotation::CarriedKeys;
+use engine::repo::validity::epoch_store;
+use engine::store::client::Client;
+use engine::store::directory_of;
+use engine::store::key::RESERVED_SEGMENT;
+use engine::store::place::{self, Scheme};
+use engine::store::replicas::Member;
+use engine::store::replicas::spec::{self, ReplicaSpec};
+use engine::sys::file::{create_private, create_private_dir, read_json, remove_if_present, write_json};
+use engine::sys::lock::acquire_waiting;
+use engine::text::{escape, format};
+use monitoring::health::rotation::{Disk, FIRST, Rotation, Turns};
+
+use crate::disks;
+use crate::epochs::lock_epochs;
+use crate::exit::Failure;
+use crate::{Context, RepositoryChoice};
+
+const FILE: &str = "disks";
+const LABEL: &str = "disk";
+const FILE_MAX_BYTES: u64 = 16 << 20;
+
+pub fn load(context: &Context, location: &str) -> Rotation {
+    context.state_dir().map(|state| load_from(&state, location)).unwrap_or_default()
+}
+
+pub fn load_from(state: &Path, location: &str) -> Rotation {
+    read_json(&Known::of(state, location).file(FILE), FILE_MAX_BYTES).unwrap_or_default()
+}
+
+/// Changes the notes about `location`, and returns them.
+pub fn update(context: &Context, location: &str, change: impl Fn(&mut Rotation)) -> Rotation {
+    let changed = || {
+        let before = load(context, location);
+        let mut after = before.clone();
+        change(&mut after);
+        (after != before, after)
+    };
+    let (is_new, rotation) = changed();
+    let Some(state) = context.state_dir().ok().filter(|_| is_new) else { return rotation };
+    let file = Known::of(&state, location).file(FILE);
+    // Jobs run side by side. Whatever prevents the lock prevents the write too, which is reported.
+    let _lock =
+        file.parent().map(|dir| create_private_dir(dir).map(|()| acquire_waiting(&dir.join("disks.lock"))));
+    let (_, rotation) = changed();
+    if let Err(error) = write_json(&file, &rotation) {
+        context.listener.unusable(Local::State, &chain(&error));
+    }
+    rotation
+}
+
+/// A replica may be opened by itself too, where its label is not seen. So its notes have another name.
+fn as_replica(location: &str) -> String {
+    format!("replica://{location}")
+}
+
+/// The notes about each address of `choice`.
+pub fn turns(context: &Context, choice: &RepositoryChoice) -> Vec<Turns> {
+    let at = |(number, url): (usize, &str)| {
+        let location = place::parse(url).ok()?.location();
+        let location = if choice.replicas.is_empty() { location } else { as_replica(&location) };
+        Some(Turns {
+            repository: choice.title(),
+            replica: choice.replicas.get(number).map(|spec| spec.name.clone()),
+            is_required: choice.replicas.get(number).is_some_and(|spec| spec.role == spec::Role::Required),
+            swap_within: context.settings_of(choice).and_then(|settings| settings.swap_within),
+            rotation: load(context, &location),
+            location,
+        })
+    };
+    choice.urls().enumerate().filter_map(at).collect()
+}
+
+/// The replicas of `choice`, without the unmounted mirrors that `swap_within` excuses. Listings show later what they have missed.
+pub fn expected_replicas(context: &Context, choice: &RepositoryChoice) -> Vec<ReplicaSpec> {
+    let is_excused = |spec: &ReplicaSpec| {
+        let limit = context
+            .settings_of(choice)?
+            .swap_within
+            .filter(|_| spec.role == spec::Role::Mirror && spec.url != choice.url)?;
+        let at = turns(context, choice).into_iter().find(|at| at.replica.as_ref() == Some(&spec.name))?;
+        let newest = at.rotation.in_use().filter_map(|disk| disk.backed_up).max()?;
+        Some(
+            (limit.is_zero() || newest.plus(limit) > context.clock.now())
+                && disks::is_away(context, &directory_of(&spec.url)?),
+        )
+    };
+    choice
+        .replicas
+        .iter()
+        .filter(|spec| context.expects_all_replicas.get() || is_excused(spec) != Some(true))
+        .cloned()
+        .collect()
+}
+
+/// Says which disks a search has not seen.
+pub fn name_unsearched(context: &Context) {
+    let all = context.repository(None).map(|choice| turns(context, &choice)).unwrap_or_default();
+    let away = all.iter().filter(|at| at.replica.is_none()).flat_map(|at| at.rotation.away());
+    let names = Vec::from_iter(away.map(|disk| disk.name.as_str())).join(", ");
+    if !names.is_empty() {
+        context.output.note(&format!(
+            "lifeboat: only the connected disk was searched; other backups are on {}",
+            escape::text(&names)
+        ));
+    }
+}
+
+/// Whether `client` is one store, behind whose address there may be several disks.
+fn may_turn(client: &Client) -> bool {
+    client.store().replicas().is_none() && !Scheme::of(&client.location()).is_bucket()
+}
+
+/// Changes the note of the disk that holds `config`, which is at the address of `client` now.
+pub fn note(context: &Context, (client, config): (&Client, &Config), change: impl Fn(&mut Disk)) -> Rotation {
+    if !may_turn(client) {
+        return Rotation::default();
+    }
+    let label = config.label().unwrap_or_else(|| DiskLabel { id: config.disk(), name: FIRST.into() });
+    update(context, &client.location(), |all| {
+        change(all.arrive(config.public.id, label.clone(), context.clock.now()))
+    })
+}
+
+/// Changes the note of each disk among the replicas of `client`. Returns the notes about their addresses.
+fn change_replicas(
+    context: &Context,
+    (client, config): (&Client, &Config),
+    change: impl Fn(&Member, &mut Disk),
+) -> Vec<Rotation> {
+    let members = client.store().replicas().map(|replicas| replicas.set().members()).unwrap_or_default();
+    let noted = members.iter().filter_map(|member| {
+        let (dir, store) = directory_of(&member.spec.url).zip(member.store())?;
+        let (location, now) = (as_replica(&store.location()), context.clock.now());
+        let label = label_in(&dir, load(context, &location).free_name(&member.spec.name))?;
+        let slots = Client::new(store).ok().and_then(|own| list_slots(&own).ok()).unwrap_or_default();
+        Some(update(context, &location, |all| {
+            let disk = all.arrive(config.public.id, label.clone(), now);
+            disk.is_removed = false;
+            disk.slots = slots.iter().map(|slot| slot.name.clone()).collect();
+            change(member, disk);
+            // Backups wait for such a replica, so a new disk there has replaced the old one, unless that comes back.
+            if member.is_required() && !all.has_turned {
+                all.disks.iter_mut().for_each(|disk| disk.is_removed = disk.id != label.id);
+            }
+        }))
+    });
+    noted.collect()
+}
+
+/// Notes the disks among the replicas of `disk`. Those that `is_whole` names have everything now. Returns those that take
+/// turns, and may be damaged.
+pub fn note_replicas(
+    context: &Context,
+    disk: (&Client, &Config),
+    is_whole: impl Fn(&str) -> bool,
+) -> Vec<Disk> {
+    let now = context.clock.now();
+    let noted = change_replicas(context, disk, |member, disk| {
+        disk.backed_up = is_whole(&member.spec.name).then_some(now).or(disk.backed_up);
+    });
+    let turning = noted.into_iter().filter(|all| all.in_use().count() > 1);
+    turning.filter_map(|mut all| all.disks.pop()).filter(|disk| disk.is_damaged).collect()
+}
+
+/// Notes the result of a check for the connected disks. It has read the replicas as one, so any may have what `wear` awaits.
+pub fn checked(context: &Context, disk: (&Client, &Config), is_damaged: bool, wear: &Wear) {
+    let now = Some(context.clock.now());
+    note(context, disk, |disk| (disk.checked, disk.is_damaged) = (now, is_damaged));
+    change_replicas(context, disk, |_, disk| {
+        disk.suspects = wear.waiting().filter(|_| is_damaged).map(str::to_owned).collect();
+        (disk.checked, disk.is_damaged) = (now, !disk.suspects.is_empty());
+    });
+}
+
+/// The label of the replica in `dir`, which gets one with `name` if it has none.
+fn label_in(dir: &Path, name: String) -> Option<DiskLabel> {
+    let file = dir.join(RESERVED_SEGMENT).join(LABEL);
+    if !file.exists() {
+        create_private(&file, &serde_json::to_vec(&DiskLabel::new(name)).ok()?).ok()?;
+    }
+    read_json(&file, FILE_MAX_BYTES)
+}
+
+/// Lets the replica in `dir` count as a new disk.
+pub fn unlabel(dir: &Path) -> Result<(), Failure> {
+    Ok(remove_if_present(&dir.join(RESERVED_SEGMENT).join(LABEL))?)
+}
+
+/// Gives a disk that has been away the keys that it has missed, before any is tried on it.
+pub fn welcome(context: &Context, choice: &RepositoryChoice, client: &Client) {
+    let known = load(context, &client.location());
+    // Over a network, a second look at the config is worth its time only once another disk is known.
+    if !may_turn(client)
+        || known.disks.is_empty()
+        || known.disks.len() == 1 && directory_of(&choice.url).is_none()
+    {
+        return;
+    }
+    let (Ok(config), Ok(paths)) = (Config::load(client), context.local_paths()) else { return };
+    let is_alone = known.disks.iter().all(|disk| disk.id == config.disk());
+    if is_alone || check_fingerprint(client, &config, choice.fingerprint.as_deref(), &paths).is_err() {
+        return;
+    }
+    let is_removed =
+        note(context, (client, &config), |_| ()).disks.last().is_some_and(|disk| disk.is_removed);
+    if !is_removed
+        && CarriedKeys::load(&Known::of(&paths.state, &client.location())).is_of(&config)
+        && let Err(failure) = exchange_keys(context, (client, &config))
+    {
+        context.listener.warn(&format!("this disk keeps its older keys: {}", failure.message()));
+    }
+}
+
+/// Makes the keys on the disk and those that this machine carries the same, and returns them.
+fn exchange_keys(context: &Context, (client, config): (&Client, &Config)) -> Result<CarriedKeys, Failure> {
+    let known = Known::of(&context.state_dir()?, &client.location());
+    let mut carried = CarriedKeys::load(&known);
+    if note(context, (client, config), |_| ()).disks.len() > 1 && carried.is_of(config) {
+        carried.bring(client, &Config::load(client)?)?;
+    }
+    carried.take(client, config)?;
+    carried.save(&known).unwrap_or_else(|error| context.listener.unusable(Local::State, &chain(&error)));
+    note(context, (client, config), |disk| disk.slots = carried.slots());
+    Ok(carried)
+}
+
+/// Like `exchange_keys`, and does the same for the keys that were revoked. Only a restorer's key carries any.
+pub fn carry_keys(context: &Context, repository: &Repository) -> Result<(), Failure> {
+    let (client, config, keyring) = (repository.client(), repository.config(), repository.keyring());
+    if !may_turn(client) || Scheme::of(&client.location()).has_policy() || keyring.role() < Role::Restorer {
+        return Ok(());
+    }
+    let mut carried = exchange_keys(context, (client, config))?;
+    // The command itself reports a damaged record.
+    let Ok(newest) = epoch_store::newest(client, keyring) else { return Ok(()) };
+    let missed: HashSet<_> =
+        carried.revoked.iter().filter(|key| !newest.epoch.revoked.contains(key)).copied().collect();
+    if !missed.is_empty() && load(context, &client.location()).disks.len() > 1 {
+        let _only_writer = lock_epochs(repository)?;
+        revoke(client, keyring, config, &missed, context.clock.now())?;
+    }
+    carried.revoked.extend(newest.epoch.revoked);
+    // `exchange_keys` has reported a state directory that cannot be written.
+    let _ = carried.save(&Known::of(&context.state_dir()?, &client.location()));
+    Ok(())
+}
+
+/// To be called after keys were added, removed or rotated. Names the disks that do not know yet.
+pub fn keys_changed(context: &Context, repository: &Repository) {
+    if let Err(failure) = carry_keys(context, repository) {
+        context
+            .output
+            .warning(&format!("this change reaches other disks only after a backup: {}", failure.message()));
+    }
+    note_replicas(context, (repository.client(), repository.config()), |_| false);
+    for (location, _) in repository.client().servers() {
+        let location = if may_turn(repository.client()) { location } else { as_replica(&location) };
+        let names = Vec::from_iter(load(context, &location).away().map(|disk| disk.name.clone())).join(", ");
+        if !names.is_empty() {
+            context.output.warning(&format!(
+                "until its next turn, a disk that is away ({names}) opens only with the earlier keys: keep the earlier kit \
+                 and passphrase until then"
+            ));
+        }
+    }
+}
+
+/// Refuses a backup to a disk that was given up, and tells a reader that another disk has newer backups.
+pub fn admit(
+    context: &Context,
+    (client, config): (&Client, &Config),
+    is_backup: bool,
+) -> Result<(), Failure> {
+    let rotation = note(context, (client, config), |_| ());
+    let Some(here) = rotation.disks.last() else { return Ok(()) };
+    if here.is_removed && is_backup {
+        let text = format!("{} holds {}, which `disk remove` has given up", client.location(), here.name);
+        let hint = format!(
+            "connect another disk, or take this one back: `{}`",
+            add_command(context, &client.location())
+        );
+        return Err(Failure::new(ErrorKind::NoRepository, text).hint(hint));
+    }
+    if !is_backup
+        && context.environment.get("LIFEBOAT_TASK").is_none()
+        && let Some(Disk { name, backed_up: Some(time), .. }) = rotation.newer()
+    {
+        let time = format::timestamp(*time);
+        context
+            .listener
+            .warn(&format!("this is {}; the newest backups, until {time}, are on {name}", here.name));
+    }
+    Ok(())
+}
+
+/// The command that adds the disk at `location`.
+pub fn add_command(context: &Context, location: &str) -> String {
+    let all = context.settings().map(|settings| Vec::from_iter(&settings.repository)).unwrap_or_default();
+    let config = context
+        .global
+        .config
+        .iter()
+        .map(|path| format!(" --config {}", escape::shell(&path.to_string_lossy())));
+    let repo = match all.iter().find(|(_, one)| place::is_same(&one.url, location)) {
+        Some(_) if all.len() == 1 => String::new(),
+        named => format!(" --repo {}", escape::shell(named.map_or(location, |(name, _)| name))),
+    };
+    format!("lifeboat disk add{repo}{}", String::from_iter(config))
+}

@@ -1,0 +1,56 @@
+//! A command's temporary directory, removed with its contents on drop.
+
+use std::fs::{self, DirBuilder};
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+
+use engine::base::error_kind::ErrorKind;
+use engine::base::hex;
+use engine::base::setbacks;
+use engine::crypto::derive::random_bytes;
+use engine::sys::error::SysResult;
+use engine::sys::target::Target;
+use engine::text::escape;
+
+use crate::Context;
+use crate::exit::Failure;
+
+pub struct Scratch {
+    pub path: PathBuf,
+    /// Keep the directory on drop.
+    pub keep: bool,
+}
+
+impl Scratch {
+    /// Creates the directory `named`, which must not exist, or a new one for `purpose` below $TMPDIR.
+    pub fn create(named: Option<PathBuf>, purpose: &str, context: &Context) -> Result<Self, Failure> {
+        let path = named.unwrap_or_else(|| {
+            let above = context.environment.path("TMPDIR").unwrap_or_else(|| "/tmp".into());
+            above.join(format!("lifeboat-{purpose}-{}", hex::encode(&random_bytes::<6>())))
+        });
+        let made = DirBuilder::new().mode(0o700).create(&path).and_then(|()| fs::canonicalize(&path));
+        let path = made.map_err(|error| {
+            let text = format!("cannot make the directory {}: {error}", escape::path(&path));
+            Failure::new(ErrorKind::Failed, text)
+        })?;
+        Ok(Self { path, keep: false })
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        if !self.keep {
+            // It may hold restored files, or the passphrase of a kit.
+            let removed = remove(&self.path);
+            setbacks::note(removed, "remove that temporary directory yourself");
+        }
+    }
+}
+
+/// Unlike `fs::remove_dir_all`, this also removes restored directories that are read-only.
+fn remove(path: &Path) -> SysResult<()> {
+    let Some((above, name)) = path.parent().zip(path.file_name()).filter(|_| path.exists()) else {
+        return Ok(());
+    };
+    Target::open(above)?.root().remove_tree(name.as_encoded_bytes())
+}

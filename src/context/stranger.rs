@@ -1,0 +1,90 @@
+//! Opens a repository as a machine that has never seen it: with the user's key, and without any local files.
+//!
+//! A cache or a remembered state could make a repository look whole that nobody else can use.
+
+use std::cell::{Cell, OnceCell};
+
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::maintain::recover::survey::Opener;
+use engine::repo::keys::keyring::Keyring;
+use engine::repo::open::pin::Known;
+use engine::repo::open::stores::load_config;
+use engine::repo::open::{LocalPaths, Repository};
+use engine::store::client::Client;
+
+use crate::exit::Failure;
+use crate::opening::{self, Credentials};
+use crate::scratch::Scratch;
+use crate::{Context, RepositoryChoice};
+
+pub struct Stranger<'a> {
+    context: &'a Context,
+    choice: &'a RepositoryChoice,
+    /// Asked for only once.
+    credentials: OnceCell<Credentials>,
+    keyring: Option<Keyring>,
+    scratch: Scratch,
+    openings: Cell<u32>,
+}
+
+impl<'a> Stranger<'a> {
+    pub fn new(context: &'a Context, choice: &'a RepositoryChoice) -> Result<Self, Failure> {
+        let scratch = Scratch::create(None, "fresh", context)?;
+        Ok(Self {
+            context,
+            choice,
+            credentials: OnceCell::new(),
+            keyring: None,
+            scratch,
+            openings: Cell::new(0),
+        })
+    }
+
+    /// Like [`Self::new`], with the key that has opened `repository`, so that nobody is asked twice.
+    pub fn with_key_of(
+        context: &'a Context,
+        choice: &'a RepositoryChoice,
+        repository: &Repository,
+    ) -> Result<Self, Failure> {
+        Ok(Self { keyring: Some(repository.keyring().clone()), ..Self::new(context, choice)? })
+    }
+
+    /// The fingerprint that the configuration gives the repository, or that this machine knows it by.
+    pub fn pin_for(&self, client: &Client) -> Option<String> {
+        let known = || Known::of(&self.context.state_dir().ok()?, &client.location()).pinned().ok()?;
+        self.choice.fingerprint.clone().or_else(known)
+    }
+}
+
+impl Opener for Stranger<'_> {
+    type Error = Failure;
+
+    fn open(&self, client: Client) -> Result<Repository, Failure> {
+        let below = self.scratch.path.join(self.openings.replace(self.openings.get() + 1).to_string());
+        let listener = self.context.listener.clone();
+        let paths = LocalPaths { cache: below.join("cache"), state: below.join("state"), listener };
+        let config = match load_config(&client) {
+            Ok(config) => config,
+            Err(error) => return opening::without_config(self.context, self.choice, client, paths, &error),
+        };
+        if let Some(keyring) =
+            self.keyring.clone().filter(|one| one.contents().keys.len() == config.public.generations.len())
+        {
+            return Ok(Repository::from_parts(client, config, keyring, None, paths)?);
+        }
+        let credentials = match self.credentials.get() {
+            Some(credentials) => credentials,
+            None => {
+                let read = Credentials::of(self.choice)?;
+                self.credentials.get_or_init(|| read)
+            }
+        };
+        let pinned = self.pin_for(&client);
+        opening::open_with(client, config, credentials, Role::Restorer, pinned.as_deref(), paths)
+    }
+
+    fn kind_of(error: &Failure) -> ErrorKind {
+        error.kind()
+    }
+}

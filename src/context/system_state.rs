@@ -1,0 +1,217 @@
+//! Loads a machine's state: from a snapshot, from a file, or from the live system; and writes a capture.
+
+use std::ffi::OsString;
+use std::fs;
+use std::io::{self, Write};
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use config::values::parse_snapshot;
+use engine::base::error_kind::ErrorKind;
+use engine::base::limits;
+use engine::base::role::Role;
+use engine::browse::cat::cat;
+use engine::browse::path::SnapPath;
+use engine::browse::reading::Reading;
+use engine::repo::open::prefetch::Purpose;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::KIND_SYSTEM;
+use engine::repo::snapshot::choose::name::SnapshotName;
+use engine::sys::file::{atomic_write, read_text};
+use engine::sys::parallel;
+use engine::text::escape;
+use machine::capture::{Captured, Options, capture};
+use machine::model::{FILE_NAME, SystemState};
+
+use crate::Context;
+use crate::choosing::{self, FilterArgs};
+use crate::exit::Failure;
+use crate::opening;
+
+/// A machine's state: from a snapshot, a file, or a live system.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StateName {
+    Snapshot(SnapshotName),
+    /// A state file, or a directory that contains one.
+    File(PathBuf),
+    /// The current state of the system below this directory.
+    Live(PathBuf),
+}
+
+/// Parses `live`, `live:DIR`, a snapshot or a path. A path must contain a slash or end in `.json`.
+pub fn parse_state(text: OsString) -> Result<StateName, String> {
+    let Some(word) = text.to_str() else { return Ok(StateName::File(text.into())) };
+    match word.strip_prefix("live") {
+        Some("") => return Ok(StateName::Live("/".into())),
+        Some(rest) if rest.starts_with(':') => {
+            let directory = if rest == ":" { "/" } else { &rest[1..] };
+            return Ok(StateName::Live(directory.into()));
+        }
+        _ => {}
+    }
+    match parse_snapshot(word) {
+        Ok(name) => Ok(StateName::Snapshot(name)),
+        Err(_) if word.contains('/') || word.ends_with(".json") => Ok(StateName::File(word.into())),
+        Err(error) => {
+            let what = "a state is `live`, `live:DIR`, a file (write ./NAME), or a snapshot";
+            Err(format!("{what}; {error}"))
+        }
+    }
+}
+
+/// Reads or captures the state, and returns it with a label such as `snapshot 1f3a9c7e of web1`.
+pub fn load(
+    name: &StateName,
+    filter: &FilterArgs,
+    context: &Context,
+) -> Result<(SystemState, String), Failure> {
+    match name {
+        StateName::Snapshot(name) => of_snapshot(name, filter, context),
+        StateName::File(path) => Ok((of_file(path)?, path.to_string_lossy().into_owned())),
+        StateName::Live(root) => {
+            let captured = live(root, None, false, context)?;
+            let what =
+                if root == Path::new("/") { "live".to_owned() } else { format!("live:{}", root.display()) };
+            Ok((captured.state, what))
+        }
+    }
+}
+
+/// Captures the system below `root`.
+pub fn live(
+    root: &Path,
+    limit: Option<Duration>,
+    keeps_luks_headers: bool,
+    context: &Context,
+) -> Result<Captured, Failure> {
+    let mut options =
+        Options { root: root.to_owned(), keeps_luks_headers, ..Options::new(context.clock.now()) };
+    options.time_limit = limit.unwrap_or(options.time_limit);
+    let progress = context.output.progress();
+    let captured = capture(&options, context.interrupt()?, &*progress)?;
+    progress.finish();
+    if context.interrupt()?.is_set() {
+        Err(Failure::new(ErrorKind::Interrupted, "interrupted while looking at the system"))
+    } else {
+        Ok(captured)
+    }
+}
+
+/// Reads a state file; `path` may also be a directory written by `system capture`.
+fn of_file(path: &Path) -> Result<SystemState, Failure> {
+    let inside = path.join(FILE_NAME);
+    let path = if path.is_dir() { inside.as_path() } else { path };
+    let text = read_text(path, limits::SYSTEM_STATE_MAX_BYTES).map_err(|error| {
+        Failure::of(ErrorKind::Usage, &error).hint("make one with `lifeboat system capture`")
+    })?;
+    SystemState::from_json(text.as_bytes(), &escape::path(path)).map_err(Failure::from)
+}
+
+/// Reads the state that `backup --system` stored in a snapshot.
+fn of_snapshot(
+    name: &SnapshotName,
+    filter: &FilterArgs,
+    context: &Context,
+) -> Result<(SystemState, String), Failure> {
+    let repository = opening::able(context, None, Role::Restorer, "reading the system's state")?;
+    let indexed = repository.load_for_reading(Purpose::Other)?;
+    let progress = context.output.progress();
+    let reading = Reading {
+        repository: &indexed,
+        monitor: &*progress,
+        interrupt: context.interrupt()?,
+        threads: parallel::workers(0),
+    };
+    let snapshot = choosing::choose(context, &reading, name, filter)?;
+    let state = read(&reading, &snapshot);
+    progress.finish();
+    let id = snapshot.id.to_string();
+    let what = format!("snapshot {} of {}", id.get(..8).unwrap_or(&id), snapshot.host);
+    Ok((state?, what))
+}
+
+pub fn read(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<SystemState, Failure> {
+    let id = snapshot.id.to_string();
+    let Some(attached) = snapshot.attachments.iter().find(|one| one.kind == KIND_SYSTEM) else {
+        let what = format!("snapshot {id} has no system state");
+        let has_state = |other: &Snapshot| other.attachments.iter().any(|one| one.kind == KIND_SYSTEM);
+        let hint = choosing::other(reading.repository.repository(), has_state).unwrap_or_else(|| {
+            "it is captured by `backup --system`, or with `system = true` in the job".to_owned()
+        });
+        return Err(Failure::new(ErrorKind::Failed, what).hint(hint));
+    };
+    if let Some(fault) = &attached.fault {
+        let what = format!("snapshot {id} has no complete system state: {fault}");
+        return Err(Failure::new(ErrorKind::Failed, what).hint("choose another snapshot"));
+    }
+    let place = format!("{}/{FILE_NAME}", attached.path);
+    let path = SnapPath::parse(place.as_bytes())?;
+    let mut bytes = Bounded { bytes: Vec::new(), left: limits::SYSTEM_STATE_MAX_BYTES as usize };
+    cat(reading, snapshot, &path, &mut bytes)?;
+    SystemState::from_json(&bytes.bytes, &format!("{id}:{place}")).map_err(Failure::from)
+}
+
+/// An in-memory writer with a size limit.
+struct Bounded {
+    bytes: Vec<u8>,
+    left: usize,
+}
+
+impl Write for Bounded {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.left = self
+            .left
+            .checked_sub(bytes.len())
+            .ok_or_else(|| io::Error::other("it exceeds the size limit for a system state"))?;
+        self.bytes.extend_from_slice(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Writes the document and the captured files into an empty directory.
+pub fn write_directory(path: &Path, captured: &mut Captured) -> Result<(), Failure> {
+    let failed = |what: &str, path: &Path, error: &std::io::Error| {
+        Failure::new(ErrorKind::Failed, format!("cannot {what} {}: {error}", escape::path(path)))
+    };
+    let make = |path: &Path| {
+        let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
+        made.map_err(|error| failed("make the directory", path, &error))
+    };
+    make(path)?;
+    let mut entries = fs::read_dir(path).map_err(|error| failed("list", path, &error))?;
+    if entries.next().is_some() {
+        return Err(Failure::usage(format!("{} is not empty", escape::path(path)))
+            .hint("name a new directory, so that it contains only one capture"));
+    }
+    captured.state.files = captured.files.iter().map(|kept| kept.file.clone()).collect();
+    for kept in &captured.files {
+        let place = path.join(&kept.file.path);
+        make(place.parent().unwrap_or(path))?;
+        atomic_write(&place, &kept.bytes)?;
+    }
+    // Write the state file last, so that its presence means the directory is complete.
+    Ok(atomic_write(&path.join(FILE_NAME), &captured.state.to_json()?)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn words_mean_what_their_looks_say() {
+        let parse = |text: &str| parse_state(text.into());
+        assert_eq!(parse("live"), Ok(StateName::Live("/".into())));
+        assert_eq!(parse("live:/mnt"), Ok(StateName::Live("/mnt".into())));
+        assert_eq!(parse("a.json"), Ok(StateName::File("a.json".into())));
+        assert_eq!(parse("./live"), Ok(StateName::File("./live".into())));
+        for name in ["latest@web1", "latest@web1/nightly", "2026-12-01"] {
+            assert!(matches!(parse(name), Ok(StateName::Snapshot(_))), "{name}");
+        }
+        assert!(parse("lively").unwrap_err().contains("live:DIR"));
+    }
+}

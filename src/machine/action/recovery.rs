@@ -1,0 +1,92 @@
+//! The restore of a base backup of PostgreSQL, as data; `database::cluster::recover` carries it out.
+
+use std::collections::BTreeMap;
+
+use engine::repo::wal::name::Lsn;
+use engine::repo::wal::stream::Stretch;
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Recovery {
+    /// The base backup's name in the snapshot.
+    pub dump: String,
+    /// The id of an earlier snapshot to take it from, because this one's has known faults.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub snapshot: Option<String>,
+    /// Its tar, or its directories, in the snapshot.
+    pub entries: Vec<String>,
+    /// The data directory.
+    pub directory: String,
+    /// Other places for `pg_wal`, or for a tablespace by its name or location.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub map: BTreeMap<String, String>,
+    /// Settings for the replay and the result.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub settings: BTreeMap<String, String>,
+    /// `None` to restore the backup itself.
+    pub replay: Option<Replay>,
+    pub purpose: Purpose,
+    pub occupant: Occupant,
+    /// The server's account, and the directory of its programs, where they are not those of the backup.
+    pub account: Option<String>,
+    pub programs: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Replay {
+    pub stretch: Stretch,
+    /// The beginning of the last record; `None` to stop as soon as the base backup is consistent.
+    pub record: Option<Lsn>,
+}
+
+/// What the cluster is to be.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Purpose {
+    /// It takes the place of the original, and so goes on archiving.
+    Successor,
+    /// It must not archive: its timeline would pass for the newest.
+    Copy,
+    /// It follows a primary.
+    Standby,
+    /// A sandbox starts it with settings of its own.
+    Throwaway,
+}
+
+/// What happens to a stopped cluster that is in the way.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Occupant {
+    Refuse,
+    /// Only one without any table, as a package installs it, is set aside. Its server is stopped for that.
+    SetAsideUnused,
+    SetAside,
+    /// Only what differs is written into its files.
+    Overwrite,
+}
+
+impl Recovery {
+    /// What will be done, for those who read a plan.
+    pub fn outline(&self) -> Vec<String> {
+        let mut lines = vec![format!("restore {} to {}", self.entries.join(", "), self.directory)];
+        lines.extend(self.snapshot.iter().map(|id| format!("take those from the snapshot {id}")));
+        lines.extend(self.map.iter().map(|(from, to)| format!("put {from} in {to}")));
+        let replay = self.replay.as_ref().map(|replay| &replay.stretch);
+        lines.extend(
+            replay.map(|Stretch { from, to, .. }| format!("replay the archived WAL from {from} to {to}")),
+        );
+        // A value may hold a password.
+        lines.extend(self.settings.keys().map(|name| format!("set {name}")));
+        lines.extend(match self.occupant {
+            Occupant::Refuse => None,
+            Occupant::SetAsideUnused => Some("set a cluster without tables aside, if one is there".into()),
+            Occupant::SetAside => Some("set the cluster aside that is there".into()),
+            Occupant::Overwrite => {
+                Some("all that within the files of the cluster that is there, which is lost".into())
+            }
+        });
+        lines
+    }
+}

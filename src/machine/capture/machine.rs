@@ -1,0 +1,153 @@
+//! Access to the examined machine: its programs and its files.
+//!
+//! Collectors have no other access, so tests can replace the machine with a recording. Programs run with a
+//! time limit, in the C locale, with the system directories in `PATH` (cron's often lacks `/usr/sbin`), and
+//! never through a shell.
+//!
+//! For a system rooted in another directory, paths are resolved inside that directory (`sys::rooted`), so
+//! that absolute symlinks do not lead to the running system's files.
+
+use std::path::Path;
+use std::time::Duration;
+
+use engine::base::limits;
+use engine::base::monitor::Interrupt;
+use engine::sys::child::{Ending, Environment};
+use engine::sys::command::{Cut, Input, Invocation};
+use engine::sys::error::SysResult;
+use engine::sys::rooted::{ReadFile, Rooted};
+
+const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Call {
+    /// The file name under which the output is kept, such as `lsblk.json`.
+    pub name: String,
+    pub program: String,
+    pub arguments: Vec<String>,
+}
+
+impl Call {
+    pub fn display(&self) -> String {
+        let words = std::iter::once(&self.program).chain(&self.arguments);
+        words.map(String::as_str).collect::<Vec<_>>().join(" ")
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answer {
+    Missing,
+    Ran {
+        output: Vec<u8>,
+        is_cut: bool,
+        /// The exit status, if the program exited normally.
+        status: Option<i32>,
+        is_timed_out: bool,
+        /// How the program ended, worded to follow its name in a message.
+        report: String,
+    },
+}
+
+pub trait Machine: Send + Sync {
+    /// The directory that is treated as `/`, as the user named it.
+    fn root(&self) -> &str;
+
+    /// True if this is the running system, so that programs may ask the kernel about it.
+    fn is_live(&self) -> bool;
+
+    fn run(&self, call: &Call, limit: Duration, interrupt: &Interrupt) -> Answer;
+
+    /// Reads at most `max_bytes` of a file. Block devices are allowed only if `devices` is set.
+    fn read(&self, path: &str, max_bytes: usize, devices: bool) -> SysResult<ReadFile>;
+
+    fn list(&self, path: &str) -> SysResult<Vec<String>>;
+
+    fn read_link(&self, path: &str) -> SysResult<String>;
+
+    fn exists(&self, path: &str) -> bool;
+
+    fn is_dir(&self, path: &str) -> bool;
+}
+
+#[derive(Debug)]
+pub struct Live {
+    root: String,
+    files: Rooted,
+    is_live: bool,
+}
+
+impl Live {
+    pub fn open(root: &Path) -> SysResult<Self> {
+        let files = Rooted::open(root)?;
+        let is_live = files.is_own_root();
+        // With the real root, `/proc` and `/dev` are accessed in the usual way.
+        let files = if is_live { Rooted::open(Path::new("/"))? } else { files };
+        let root = if is_live { "/".to_owned() } else { root.to_string_lossy().into_owned() };
+        Ok(Self { root, files, is_live })
+    }
+}
+
+impl Machine for Live {
+    fn root(&self) -> &str {
+        &self.root
+    }
+
+    fn is_live(&self) -> bool {
+        self.is_live
+    }
+
+    fn run(&self, call: &Call, limit: Duration, interrupt: &Interrupt) -> Answer {
+        let variables =
+            [("PATH", PATH), ("LC_ALL", "C"), ("LANGUAGE", ""), ("LVM_SUPPRESS_FD_WARNINGS", "1")];
+        let invocation = Invocation {
+            environment: Environment {
+                directory: Some("/".into()),
+                variables: variables.map(|(name, value)| (name.into(), value.into())).into(),
+                ..Environment::default()
+            },
+            time_limit: Some(limit),
+            output_max_bytes: Some(limits::SYSTEM_OUTPUT_MAX_BYTES),
+            ..Invocation::new(&call.program, &call.arguments)
+        };
+        match invocation.run(Input::Nothing, Some(interrupt)) {
+            Ok(finished) => Answer::Ran {
+                status: match (finished.cut, finished.ending) {
+                    (None, Ending::Exited(status)) => Some(status),
+                    _ => None,
+                },
+                is_timed_out: finished.cut == Some(Cut::TimedOut),
+                report: finished.describe(),
+                is_cut: finished.is_stdout_cut,
+                output: finished.stdout,
+            },
+            Err(error) if error.is_not_found() => Answer::Missing,
+            Err(error) => Answer::Ran {
+                output: Vec::new(),
+                is_cut: false,
+                status: None,
+                is_timed_out: false,
+                report: format!("could not be run: {}", error.source),
+            },
+        }
+    }
+
+    fn read(&self, path: &str, max_bytes: usize, devices: bool) -> SysResult<ReadFile> {
+        self.files.read(path, max_bytes, devices)
+    }
+
+    fn list(&self, path: &str) -> SysResult<Vec<String>> {
+        self.files.list(path, limits::SYSTEM_NAMES_MAX)
+    }
+
+    fn read_link(&self, path: &str) -> SysResult<String> {
+        self.files.read_link(path)
+    }
+
+    fn exists(&self, path: &str) -> bool {
+        self.files.exists(path)
+    }
+
+    fn is_dir(&self, path: &str) -> bool {
+        self.files.is_dir(path)
+    }
+}

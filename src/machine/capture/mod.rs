@@ -1,0 +1,282 @@
+//! Captures a machine: collectors examine it in parallel, and their results become one document.
+//!
+//! Collectors are independent, each with its own thread and time limit. If a collector fails, hangs or
+//! panics, only its section is missing, with a warning in the document; the backup never fails because of it.
+//! A collector that is blocked in the kernel (for example by a dead network file system) cannot be killed:
+//! its thread is abandoned, and its section stays empty.
+
+mod accounts;
+mod boot;
+mod containers;
+pub mod contribute;
+mod host;
+pub mod machine;
+mod network;
+mod packages;
+pub mod probe;
+mod schedules;
+mod services;
+mod settings;
+mod storage;
+
+#[cfg(test)]
+mod fixture;
+#[cfg(test)]
+mod tests;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use engine::base::limits;
+use engine::base::monitor::{Event, Interrupt, Monitor};
+use engine::base::time::Timestamp;
+use engine::sys::error::SysResult;
+use serde::Serialize;
+
+use crate::capture::machine::{Live, Machine};
+use crate::capture::probe::{Kept, Probe};
+use crate::model::boot::Boot;
+use crate::model::network::Network;
+use crate::model::storage::{DeviceKind, Storage};
+use crate::model::{CollectorReport, Outcome, SCHEMA, SystemState};
+
+/// Default time limit for each collector.
+const TIME_LIMIT: Duration = Duration::from_secs(120);
+/// Extra wait after a collector's time limit, since programs are asked to exit before being killed.
+const GRACE: Duration = Duration::from_secs(8);
+/// How often to check for an interrupt.
+const POLL: Duration = Duration::from_millis(50);
+
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// The directory that is treated as `/`.
+    pub root: PathBuf,
+    /// Keep LUKS headers. Anyone with a header and an old passphrase can open the disk for ever.
+    pub keeps_luks_headers: bool,
+    pub time_limit: Duration,
+    pub now: Timestamp,
+}
+
+impl Options {
+    /// Default options for capturing the running system at `now`.
+    pub fn new(now: Timestamp) -> Self {
+        Self { root: PathBuf::from("/"), keeps_luks_headers: false, time_limit: TIME_LIMIT, now }
+    }
+}
+
+/// A captured state, with the files that it comes from.
+#[derive(Clone, Debug, Default)]
+pub struct Captured {
+    pub state: SystemState,
+    /// The files, in the order of `state.files`.
+    pub files: Vec<Kept>,
+}
+
+type Collector = fn(&mut Probe) -> Section;
+
+const COLLECTORS: [(&str, Collector); 10] = [
+    ("accounts", |probe| Section::new(accounts::collect(probe), |state| &mut state.accounts)),
+    ("boot", |probe| Section::new(boot::collect(probe), |state| &mut state.boot)),
+    ("containers", |probe| Section::new(containers::collect(probe), |state| &mut state.containers)),
+    ("host", |probe| Section::new(host::collect(probe), |state| &mut state.host)),
+    ("network", |probe| Section::new(network::collect(probe), |state| &mut state.network)),
+    ("packages", |probe| Section::new(packages::collect(probe), |state| &mut state.packages)),
+    ("schedules", |probe| Section::new(schedules::collect(probe), |state| &mut state.schedules)),
+    ("services", |probe| Section::new(services::collect(probe), |state| &mut state.services)),
+    ("settings", |probe| Section::new(settings::collect(probe), |state| &mut state.settings)),
+    ("storage", |probe| Section::new(storage::collect(probe), |state| &mut state.storage)),
+];
+
+/// One collector's part of the document.
+struct Section {
+    is_empty: bool,
+    /// The section's size as compact JSON.
+    json_bytes: u64,
+    /// Stores the section in its field of the state.
+    put: Box<dyn FnOnce(&mut SystemState) + Send>,
+}
+
+impl Section {
+    fn new<T>(section: T, place: fn(&mut SystemState) -> &mut T) -> Self
+    where
+        T: Default + PartialEq + Serialize + Send + 'static,
+    {
+        Self {
+            is_empty: section == T::default(),
+            json_bytes: serde_json::to_vec(&section).map_or(0, |json| json.len() as u64),
+            put: Box::new(move |state| *place(state) = section),
+        }
+    }
+}
+
+struct CollectorOutput {
+    index: usize,
+    section: Section,
+    kept: Vec<Kept>,
+    warnings: Vec<String>,
+    is_timed_out: bool,
+    elapsed: Duration,
+}
+
+/// Captures the system below `options.root`. Fails only if that directory cannot be opened; any other problem
+/// becomes a collector warning.
+pub fn capture(options: &Options, interrupt: &Interrupt, monitor: &dyn Monitor) -> SysResult<Captured> {
+    let machine = Live::open(&options.root)?;
+    Ok(capture_machine(Arc::new(machine), options, interrupt, monitor))
+}
+
+/// The devices and mounts of the running system, in a fraction of a second.
+pub fn storage_in_brief(interrupt: &Interrupt) -> Storage {
+    section(storage::collect_in_brief, interrupt)
+}
+
+/// Those with the details of their contents. `probed` is what `blkid -p -o export` says of devices that were just made, of which
+/// udev and the cache of blkid may know an earlier state.
+pub fn storage_now(probed: &str, interrupt: &Interrupt) -> Storage {
+    section(|probe| storage::collect_knowing(probe, probed), interrupt)
+}
+
+/// The interfaces and routes of the running system.
+pub fn network_in_brief(interrupt: &Interrupt) -> Network {
+    section(network::collect_in_brief, interrupt)
+}
+
+pub fn boot_now(interrupt: &Interrupt) -> Boot {
+    section(boot::collect, interrupt)
+}
+
+fn section<T: Default>(collect: impl FnOnce(&mut Probe) -> T, interrupt: &Interrupt) -> T {
+    let Ok(machine) = Live::open(Path::new("/")) else { return T::default() };
+    collect(&mut Probe::new(Arc::new(machine), interrupt.clone(), Instant::now() + TIME_LIMIT))
+}
+
+pub fn capture_machine(
+    machine: Arc<dyn Machine>,
+    options: &Options,
+    interrupt: &Interrupt,
+    monitor: &dyn Monitor,
+) -> Captured {
+    monitor.event(Event::Stage("looking at the system"));
+    let mut captured = Captured::default();
+    captured.state = SystemState {
+        schema: SCHEMA.to_owned(),
+        captured: options.now,
+        tool: env!("CARGO_PKG_VERSION").to_owned(),
+        root: machine.root().to_owned(),
+        ..SystemState::default()
+    };
+    let begun = Instant::now();
+    let yields = start(&machine, options, interrupt, begun + options.time_limit);
+    let mut missing: Vec<bool> = vec![true; COLLECTORS.len()];
+    let last = begun + options.time_limit + GRACE;
+    while missing.contains(&true) {
+        let left = last.saturating_duration_since(Instant::now());
+        match yields.recv_timeout(left.min(POLL)) {
+            Ok(one) => {
+                missing[one.index] = false;
+                take(one, &mut captured);
+            }
+            Err(RecvTimeoutError::Timeout) if !left.is_zero() && !interrupt.is_set() => {}
+            // All threads have ended, or the wait timed out or was interrupted.
+            Err(_) => break,
+        }
+    }
+    let left_behind = |(index, (name, _)): (usize, &(&str, Collector))| {
+        missing[index].then(|| give_up(name, begun.elapsed(), options.time_limit))
+    };
+    captured.state.collectors.extend(COLLECTORS.iter().enumerate().filter_map(left_behind));
+    finish(&mut captured);
+    for report in &captured.state.collectors {
+        for warning in &report.warnings {
+            monitor.event(Event::Warning(&format!("system state, {}: {warning}", report.name)));
+        }
+    }
+    captured
+}
+
+fn start(
+    machine: &Arc<dyn Machine>,
+    options: &Options,
+    interrupt: &Interrupt,
+    deadline: Instant,
+) -> Receiver<CollectorOutput> {
+    let (sender, yields) = mpsc::channel();
+    for (index, (name, collect)) in COLLECTORS.into_iter().enumerate() {
+        let mut probe = Probe::new(Arc::clone(machine), interrupt.clone(), deadline);
+        probe.keeps_luks_headers = options.keeps_luks_headers;
+        let sender = sender.clone();
+        let work = move || {
+            let begun = Instant::now();
+            let section = collect(&mut probe);
+            let Probe { kept, warnings, is_timed_out, .. } = probe;
+            // The receiver is gone if the result is too late.
+            let elapsed = begun.elapsed();
+            let _ = sender.send(CollectorOutput { index, section, kept, warnings, is_timed_out, elapsed });
+        };
+        // If spawning fails, the sender is dropped and the collector is reported as having no result.
+        drop(thread::Builder::new().name(format!("capture-{name}")).spawn(work));
+    }
+    yields
+}
+
+/// The report for a collector that never returned a result.
+fn give_up(name: &str, elapsed: Duration, limit: Duration) -> CollectorReport {
+    let is_late = elapsed >= limit;
+    let why = if is_late {
+        format!("it did not finish within {} s and was abandoned", limit.as_secs())
+    } else {
+        "it ended without a result".to_owned()
+    };
+    CollectorReport {
+        name: name.to_owned(),
+        outcome: if is_late { Outcome::TimedOut } else { Outcome::Failed },
+        warnings: vec![why],
+        milliseconds: elapsed.as_millis() as u64,
+    }
+}
+
+/// Adds the result of a collector to the document.
+fn take(mut one: CollectorOutput, captured: &mut Captured) {
+    let state = &mut captured.state;
+    let Section { mut is_empty, json_bytes, put } = one.section;
+    if json_bytes > limits::SYSTEM_SECTION_MAX_BYTES {
+        is_empty = true;
+        one.warnings.push(format!("the state is implausibly large: {json_bytes} bytes"));
+    } else {
+        put(state);
+    }
+    let outcome = match (one.is_timed_out, one.warnings.is_empty(), is_empty) {
+        (true, _, _) => Outcome::TimedOut,
+        (_, false, true) => Outcome::Failed,
+        (_, false, false) => Outcome::Partial,
+        (_, true, true) => Outcome::Absent,
+        (_, true, false) => Outcome::Complete,
+    };
+    state.collectors.push(CollectorReport {
+        name: COLLECTORS[one.index].0.to_owned(),
+        outcome,
+        warnings: one.warnings,
+        milliseconds: one.elapsed.as_millis() as u64,
+    });
+    captured.files.extend(one.kept);
+}
+
+/// Fills in fields that depend on several sections, and sorts the lists.
+fn finish(captured: &mut Captured) {
+    let state = &mut captured.state;
+    let mut disks = Vec::new();
+    for device in &state.storage.devices {
+        if matches!(&device.kind, DeviceKind::Disk(disk) if disk.has_grub) {
+            disks.push(device.key.clone());
+        }
+    }
+    boot::finish(&mut state.boot, &state.packages, disks);
+    state.collectors.sort_by(|left, right| left.name.cmp(&right.name));
+    captured.files.sort_by(|left, right| left.file.path.cmp(&right.file.path));
+    // Two collectors may read the same file.
+    captured.files.dedup_by(|left, right| left.file.path == right.file.path);
+    state.files = captured.files.iter().map(|kept| kept.file.clone()).collect();
+}

@@ -1,0 +1,302 @@
+//! A collector's interface to programs and files. Everything it reads is kept beside the document.
+//!
+//! No function here fails: missing data is `None`, with a warning if it should exist. A program that is not
+//! installed and a file that does not exist cause no warnings, because most machines lack most of them.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use engine::base::limits;
+use engine::base::monitor::Interrupt;
+use engine::sys::error::SysError;
+use engine::sys::rooted::ReadFile;
+
+use crate::capture::machine::{Answer, Call, Machine};
+use crate::model::RawFile;
+
+/// Maximum depth for [`Probe::keep_tree`].
+const TREE_DEPTH_MAX: u32 = 8;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Kept {
+    pub file: RawFile,
+    pub bytes: Vec<u8>,
+}
+
+/// Runs programs and reads files for one collector, and keeps their output.
+pub struct Probe {
+    machine: Arc<dyn Machine>,
+    interrupt: Interrupt,
+    deadline: Instant,
+    pub keeps_luks_headers: bool,
+    /// Files and outputs kept beside the document.
+    pub kept: Vec<Kept>,
+    /// Human-readable warnings about anything that could not be captured.
+    pub warnings: Vec<String>,
+    /// True if something was left out because of the time limit.
+    pub is_timed_out: bool,
+    kept_bytes: usize,
+}
+
+impl Probe {
+    /// Creates a probe of `machine` that works until `deadline`.
+    pub fn new(machine: Arc<dyn Machine>, interrupt: Interrupt, deadline: Instant) -> Self {
+        Self {
+            machine,
+            interrupt,
+            deadline,
+            keeps_luks_headers: false,
+            kept: Vec::new(),
+            warnings: Vec::new(),
+            is_timed_out: false,
+            kept_bytes: 0,
+        }
+    }
+
+    /// True if programs may ask the kernel about this system.
+    pub fn is_live(&self) -> bool {
+        self.machine.is_live()
+    }
+
+    /// The directory that is treated as `/`.
+    pub fn root(&self) -> String {
+        self.machine.root().to_owned()
+    }
+
+    pub fn warn(&mut self, text: impl Into<String>) {
+        if self.warnings.len() < limits::SYSTEM_WARNINGS_MAX {
+            self.warnings.push(text.into());
+        }
+    }
+
+    /// Runs a program and keeps its output as `outputs/NAME`; `None` if there is no program or no output.
+    pub fn run(&mut self, name: &str, program: &str, arguments: &[&str]) -> Option<String> {
+        self.run_allowing(name, program, arguments, &[])
+    }
+
+    /// Like [`Self::run`], but the `allowed` exit statuses also count as success.
+    pub fn run_allowing(
+        &mut self,
+        name: &str,
+        program: &str,
+        arguments: &[&str],
+        allowed: &[i32],
+    ) -> Option<String> {
+        self.run_with(name, program, arguments, allowed, false)
+    }
+
+    /// Like [`Self::run`], for a program whose output contains secrets.
+    pub fn run_secret(&mut self, name: &str, program: &str, arguments: &[&str]) -> Option<String> {
+        self.run_with(name, program, arguments, &[], true)
+    }
+
+    fn run_with(
+        &mut self,
+        name: &str,
+        program: &str,
+        arguments: &[&str],
+        allowed: &[i32],
+        is_secret: bool,
+    ) -> Option<String> {
+        let call = Call {
+            name: name.to_owned(),
+            program: program.to_owned(),
+            arguments: arguments.iter().map(|argument| (*argument).to_owned()).collect(),
+        };
+        let left = self.deadline.saturating_duration_since(Instant::now());
+        if left.is_zero() || self.interrupt.is_set() {
+            self.is_timed_out = true;
+            self.warn(format!("`{}` was not run: the time limit was reached", call.display()));
+            return None;
+        }
+        match self.machine.run(&call, left, &self.interrupt) {
+            Answer::Missing => None,
+            Answer::Ran { output, is_cut, status, is_timed_out, report } => {
+                self.is_timed_out |= is_timed_out;
+                let is_fine = status.is_some_and(|status| status == 0 || allowed.contains(&status));
+                if !is_fine {
+                    self.warn(format!("`{}` {report}", call.display()));
+                }
+                if is_cut {
+                    self.warn(format!("`{}` printed too much; the output is truncated", call.display()));
+                }
+                if output.is_empty() {
+                    return None;
+                }
+                let text = String::from_utf8_lossy(&output).into_owned();
+                let source = call.display();
+                let path = format!("outputs/{}", safe_name(name));
+                let read = ReadFile { bytes: output, is_cut, ..ReadFile::default() };
+                self.keep(path, source, read, is_secret);
+                Some(text)
+            }
+        }
+    }
+
+    /// Reads a file as text and keeps it as `files/PATH`.
+    pub fn file(&mut self, path: &str) -> Option<String> {
+        self.read(path, false)
+    }
+
+    /// Like [`Self::file`], for a file that contains secrets.
+    pub fn secret(&mut self, path: &str) -> Option<String> {
+        self.read(path, true)
+    }
+
+    fn read(&mut self, path: &str, is_secret: bool) -> Option<String> {
+        match self.machine.read(path, limits::SYSTEM_FILE_MAX_BYTES, false) {
+            Ok(read) => {
+                if read.is_cut {
+                    self.warn(format!("{path} is too long, and is truncated"));
+                }
+                let text = String::from_utf8_lossy(&read.bytes).into_owned();
+                self.keep(kept_path(path), path.to_owned(), read, is_secret);
+                Some(text)
+            }
+            Err(error) => {
+                self.warn_of(&error);
+                None
+            }
+        }
+    }
+
+    fn warn_of(&mut self, error: &SysError) {
+        let is_absent =
+            matches!(error.io_kind(), std::io::ErrorKind::NotFound | std::io::ErrorKind::NotADirectory);
+        if !is_absent {
+            self.warn(format!("{error}: {}", error.source));
+        }
+    }
+
+    /// Reads and trims a small kernel file without keeping it; `None` if it is missing or empty.
+    pub fn peek(&self, path: &str) -> Option<String> {
+        let read = self.machine.read(path, 1 << 16, false).ok()?;
+        let text = String::from_utf8_lossy(&read.bytes).trim_matches(['\n', ' ', '\0']).to_owned();
+        (!text.is_empty()).then_some(text)
+    }
+
+    /// The first `count` bytes of a device or file.
+    pub fn beginning(&mut self, path: &str, count: usize) -> Option<Vec<u8>> {
+        match self.machine.read(path, count, true) {
+            Ok(read) => Some(read.bytes),
+            Err(error) => {
+                self.warn_of(&error);
+                None
+            }
+        }
+    }
+
+    /// The names in a directory, sorted; empty if it does not exist.
+    pub fn list(&mut self, path: &str) -> Vec<String> {
+        match self.machine.list(path) {
+            Ok(names) => names,
+            Err(error) => {
+                self.warn_of(&error);
+                Vec::new()
+            }
+        }
+    }
+
+    pub fn link(&self, path: &str) -> Option<String> {
+        self.machine.read_link(path).ok()
+    }
+
+    pub fn exists(&self, path: &str) -> bool {
+        self.machine.exists(path)
+    }
+
+    pub fn is_dir(&self, path: &str) -> bool {
+        self.machine.is_dir(path)
+    }
+
+    /// Reads and keeps the files in `directory` that `wanted` accepts. Returns sorted paths with contents.
+    pub fn files(&mut self, directory: &str, wanted: impl Fn(&str) -> bool) -> Vec<(String, String)> {
+        let mut found = Vec::new();
+        for name in self.list(directory).into_iter().filter(|name| wanted(name)) {
+            let path = format!("{directory}/{name}");
+            if !self.is_dir(&path)
+                && let Some(text) = self.file(&path)
+            {
+                found.push((path, text));
+            }
+        }
+        found
+    }
+
+    /// Keeps every file below a directory, without following links; returns their paths, sorted.
+    pub fn keep_tree(&mut self, directory: &str, is_secret: bool) -> Vec<String> {
+        let mut found = Vec::new();
+        let mut open = vec![(directory.to_owned(), 0)];
+        while let Some((directory, depth)) = open.pop() {
+            for name in self.list(&directory) {
+                let path = format!("{directory}/{name}");
+                if self.link(&path).is_some() || self.kept.len() >= limits::SYSTEM_KEPT_MAX {
+                    continue;
+                }
+                if !self.is_dir(&path) {
+                    found.extend(self.read(&path, is_secret).map(|_| path));
+                } else if depth < TREE_DEPTH_MAX {
+                    open.push((path, depth + 1));
+                }
+            }
+        }
+        found.sort_unstable();
+        found
+    }
+
+    /// Keeps data that is neither a program's output nor a whole file.
+    pub fn attach(&mut self, path: &str, source: &str, bytes: Vec<u8>, is_secret: bool) {
+        let read = ReadFile { bytes, ..ReadFile::default() };
+        self.keep(path.to_owned(), source.to_owned(), read, is_secret);
+    }
+
+    fn keep(&mut self, path: String, source: String, read: ReadFile, is_secret: bool) {
+        if self.kept.iter().any(|kept| kept.file.path == path) {
+            return;
+        }
+        let size = read.bytes.len();
+        let is_full = self.kept.len() >= limits::SYSTEM_KEPT_MAX
+            || self.kept_bytes.saturating_add(size) > limits::SYSTEM_KEPT_MAX_BYTES;
+        if is_full {
+            self.warn(format!("{source} is not kept: the limit for kept files is reached"));
+            return;
+        }
+        self.kept_bytes += size;
+        let file = RawFile {
+            path,
+            source,
+            size_bytes: size as u64,
+            hash: blake3::hash(&read.bytes).to_hex().to_string(),
+            mode: read.mode,
+            owner: read.owner,
+            is_secret,
+            is_cut: read.is_cut,
+        };
+        self.kept.push(Kept { file, bytes: read.bytes });
+    }
+}
+
+/// The path under which a captured file is kept. It cannot escape `files/`.
+pub fn kept_path(path: &str) -> String {
+    let names = path.split('/').filter(|name| !matches!(*name, "" | "." | ".."));
+    format!("files/{}", names.collect::<Vec<_>>().join("/"))
+}
+
+/// Makes a valid file name from any text.
+pub fn safe_name(name: &str) -> String {
+    let plain = |c: char| if c.is_ascii_alphanumeric() || "._-+@".contains(c) { c } else { '_' };
+    let name: String = name.chars().map(plain).take(200).collect();
+    if name.trim_matches('.').is_empty() { "_".to_owned() } else { name }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{kept_path, safe_name};
+
+    #[test]
+    fn names_of_kept_files_lead_nowhere_else() {
+        assert_eq!(kept_path("/etc/../../x//y/./z"), "files/etc/x/y/z");
+        assert_eq!(safe_name("../a b/c\n"), ".._a_b_c_");
+        assert_eq!((safe_name(".."), safe_name("")), ("_".to_owned(), "_".to_owned()));
+    }
+}

@@ -1,0 +1,119 @@
+//! The raw storage data from which the model is built. Devices are identified by kernel name.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::model::storage::Raid;
+use crate::model::storage::content::{FileSystem, Luks, PartitionTable, PhysicalVolume, VolumeGroup};
+use crate::model::storage::mounts::{CrypttabEntry, FstabEntry, Mount, Swap};
+use crate::parse::lsblk::Block;
+use crate::parse::lvm::Listed;
+use crate::parse::mounts::Usage;
+use crate::parse::sfdisk::Dumped;
+
+#[derive(Clone, Debug, Default)]
+pub struct Facts {
+    pub blocks: Vec<Block>,
+    pub blkid: BTreeMap<String, BTreeMap<String, String>>,
+    pub by_id: BTreeMap<String, Vec<String>>,
+    pub by_path: BTreeMap<String, Vec<String>>,
+    /// The last part of where a name below `/dev` leads, such as `dm-0`.
+    pub links: BTreeMap<String, String>,
+    pub serials: BTreeMap<String, String>,
+    pub wwns: BTreeMap<String, String>,
+    /// The backing file and offset of each loop device.
+    pub loops: BTreeMap<String, (String, u64)>,
+    /// Disks whose first sector contains GRUB.
+    pub grub: BTreeSet<String>,
+    pub tables: BTreeMap<String, (PartitionTable, Vec<Dumped>)>,
+    pub raids: BTreeMap<String, Raid>,
+    pub luks: BTreeMap<String, Luks>,
+    pub file_systems: BTreeMap<String, FileSystem>,
+    /// Physical volumes, by node.
+    pub physical: Vec<(String, PhysicalVolume)>,
+    pub groups: Vec<VolumeGroup>,
+    pub volumes: Vec<Listed>,
+    pub mounts: Vec<Mount>,
+    pub fstab: Vec<FstabEntry>,
+    pub crypttab: Vec<CrypttabEntry>,
+    pub swaps: Vec<Swap>,
+    /// Usage of file systems, by mount point.
+    pub usage: BTreeMap<String, Usage>,
+}
+
+impl Facts {
+    /// A value from lsblk, falling back to blkid: `fstype`, `uuid`, `label`, `pttype`…
+    pub fn column(&self, block: &Block, name: &str) -> Option<String> {
+        let other = match name {
+            "fstype" => "TYPE".to_owned(),
+            name => name.to_ascii_uppercase(),
+        };
+        block.column(name).or_else(|| self.blkid.get(&block.path)?.get(&other).cloned())
+    }
+
+    /// Replaces what is known of the contents of the `probed` devices.
+    pub fn overrule(&mut self, probed: BTreeMap<String, BTreeMap<String, String>>) {
+        for block in self.blocks.iter_mut().filter(|block| probed.contains_key(&block.path)) {
+            block.columns.retain(|name, _| !["fstype", "uuid", "label"].contains(&name.as_str()));
+        }
+        self.blkid.extend(probed);
+    }
+
+    /// The type of a device's content, as blkid names it.
+    pub fn content_type(&self, block: &Block) -> Option<String> {
+        self.column(block, "fstype")
+    }
+
+    /// True if a device can have a partition table.
+    pub fn may_hold_table(block: &Block) -> bool {
+        matches!(block.kind.as_str(), "disk" | "loop" | "mpath" | "dmraid") || is_raid(block)
+    }
+
+    /// Follows every name that is used for a device: LVM, mdadm and fstab may take any link that udev has made.
+    pub fn follow(&mut self, read_link: impl Fn(&str) -> Option<String>) {
+        let members = self.raids.values().flat_map(|raid| &raid.members).map(|one| &one.device);
+        let nodes = members
+            .chain(self.physical.iter().map(|(node, _)| node))
+            .chain(self.mounts.iter().map(|one| &one.source))
+            .chain(self.fstab.iter().map(|one| &one.source))
+            .chain(self.crypttab.iter().map(|one| &one.source));
+        let led = |node: &String| Some((node.clone(), read_link(node)?.rsplit('/').next()?.to_owned()));
+        self.links = nodes.filter(|node| node.starts_with("/dev/")).filter_map(led).collect();
+    }
+
+    /// Finds a device by any of its paths under `/dev`.
+    pub fn block_of(&self, node: &str) -> Option<&Block> {
+        let is_selected = |block: &&Block| {
+            node == block.path
+                || node.strip_prefix("/dev/").is_some_and(|name| name == block.kname)
+                || node.strip_prefix("/dev/mapper/").is_some_and(|name| name == block.name)
+                || node.strip_prefix("/dev/md/").is_some_and(|name| name == block.name)
+                || self.links.get(node).is_some_and(|name| *name == block.kname || *name == block.name)
+        };
+        self.blocks.iter().find(is_selected)
+    }
+
+    /// The type of the file system that is mounted from a device.
+    pub fn mounted_type(&self, block: &Block) -> Option<String> {
+        let here = |mount: &&Mount| self.block_of(&mount.source).is_some_and(|one| one.kname == block.kname);
+        self.mounts.iter().find(here).map(|mount| mount.fs_type.clone())
+    }
+
+    /// The mount point of a device, preferring a mount of the whole file system.
+    pub fn mount_point(&self, block: &Block) -> Option<&str> {
+        let uuid = self.column(block, "uuid");
+        // The mount of a btrfs names only one of its devices.
+        let here = |mount: &&Mount| {
+            let is_member =
+                |one| mount.fs_type == "btrfs" && uuid.is_some() && self.column(one, "uuid") == uuid;
+            self.block_of(&mount.source).is_some_and(|one| one.kname == block.kname || is_member(one))
+        };
+        let whole = self.mounts.iter().find(|mount| here(mount) && mount.fs_root == "/");
+        whole.or_else(|| self.mounts.iter().find(here)).map(|mount| mount.target.as_str())
+    }
+}
+
+pub fn is_raid(block: &Block) -> bool {
+    let is_md =
+        block.kname.strip_prefix("md").is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
+    block.kind != "part" && (is_md || block.kind.starts_with("raid") || block.kind == "linear")
+}

@@ -1,0 +1,81 @@
+//! Captures disks and everything on them, as a tree.
+//!
+//! Reading (here and in `devices` and `contents`) is separate from building (`build`, which is pure), so any
+//! configuration can be tested without a matching machine.
+
+mod build;
+mod contents;
+mod devices;
+mod facts;
+mod keys;
+
+use facts::Facts;
+
+use crate::capture::probe::Probe;
+use crate::model::storage::Storage;
+use crate::parse::{lsblk, mounts};
+
+pub fn collect(probe: &mut Probe) -> Storage {
+    collect_knowing(probe, "")
+}
+
+/// `probed` is output of blkid that overrules what is cached.
+pub fn collect_knowing(probe: &mut Probe, probed: &str) -> Storage {
+    let mut facts = Facts::default();
+    if let Some(file) = probe.file("/etc/fstab") {
+        facts.fstab = mounts::parse_fstab(&file);
+    }
+    if let Some(file) = probe.file("/etc/crypttab") {
+        facts.crypttab = mounts::parse_crypttab(&file);
+    }
+    for file in ["/etc/mdadm/mdadm.conf", "/etc/mdadm.conf", "/etc/lvm/lvm.conf", "/etc/multipath.conf"] {
+        probe.file(file);
+    }
+    if probe.is_live() {
+        read_kernel(probe, &mut facts);
+        facts.overrule(lsblk::parse_blkid(probed));
+        devices::read(probe, &mut facts);
+        facts.follow(|node| probe.link(node));
+        contents::read(probe, &mut facts);
+    }
+    build::build(facts)
+}
+
+/// Devices and mounts without the details of their contents, which take many programs to read.
+pub fn collect_in_brief(probe: &mut Probe) -> Storage {
+    let fstab = probe.file("/etc/fstab").map(|file| mounts::parse_fstab(&file)).unwrap_or_default();
+    let mut facts = Facts { fstab, ..Facts::default() };
+    read_kernel(probe, &mut facts);
+    facts.follow(|node| probe.link(node));
+    build::build(facts)
+}
+
+fn read_kernel(probe: &mut Probe, facts: &mut Facts) {
+    // lsblk only shows recent changes after udev has processed them.
+    probe.run("udevadm.txt", "udevadm", &["settle", "--timeout=10"]);
+    // Request all columns: their names differ between versions, and an unknown name is an error.
+    let output = probe.run_allowing("lsblk.json", "lsblk", &["-J", "-b", "-O"], &[32, 64]);
+    match output.as_deref().map(lsblk::parse) {
+        Some(Some(blocks)) => facts.blocks = blocks,
+        Some(None) => probe.warn("lsblk did not print a list of devices"),
+        None => probe.warn("lsblk did not list the block devices: disks are not captured"),
+    }
+    // blkid exits with 2 if no device has recognisable contents.
+    if let Some(output) = probe.run_allowing("blkid.txt", "blkid", &["-o", "export"], &[2]) {
+        facts.blkid = lsblk::parse_blkid(&output);
+    }
+    let columns = "TARGET,SOURCE,FSTYPE,OPTIONS,FSROOT,PROPAGATION";
+    let found = probe.run("findmnt.json", "findmnt", &["-J", "-o", columns]);
+    facts.mounts = match found.as_deref().and_then(mounts::parse_findmnt) {
+        Some(found) => found,
+        None => {
+            probe.file("/proc/self/mountinfo").map(|file| mounts::parse_mountinfo(&file)).unwrap_or_default()
+        }
+    };
+    facts.swaps = probe.peek("/proc/swaps").map(|file| mounts::parse_swaps(&file)).unwrap_or_default();
+    // Local only, since an unreachable server would block. df exits with 1 if any query fails.
+    let columns = "--output=size,used,itotal,iused,target";
+    if let Some(output) = probe.run_allowing("df.txt", "df", &["-l", "-B1", columns], &[1]) {
+        facts.usage = mounts::parse_df(&output);
+    }
+}

@@ -1,0 +1,191 @@
+//! Asks Docker and podman about their containers, through their own programs.
+//!
+//! Using the programs keeps contexts, rootless setups and `DOCKER_HOST` working as the user has them.
+
+pub mod compose;
+pub mod contribute;
+pub mod inside;
+mod named;
+pub mod pause;
+pub mod processes;
+pub mod record;
+pub mod release;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use engine::sys::command::{Input, Invocation};
+use serde::{Deserialize, Serialize};
+
+use crate::model::containers::{Container, ContainerMount, ContainerNetwork, Volume};
+use crate::parse::containers::{parse_containers, parse_images, parse_networks, parse_volumes};
+
+const ANSWER_LIMIT: Duration = Duration::from_secs(120);
+const ANSWER_MAX_BYTES: usize = 64 << 20;
+
+/// A program that runs containers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Runtime {
+    Docker,
+    Podman,
+}
+
+/// A container or project that cannot be found.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct ContainerError(pub String);
+
+impl Runtime {
+    pub const ALL: [Runtime; 2] = [Runtime::Docker, Runtime::Podman];
+
+    pub fn program(self) -> &'static str {
+        match self {
+            Runtime::Docker => "docker",
+            Runtime::Podman => "podman",
+        }
+    }
+
+    /// The output of the program, or why there is none; `Ok(None)` if it is not installed.
+    fn ask(self, words: &[&str]) -> Result<Option<String>, String> {
+        let mut invocation = Invocation::new(self.program(), words).without_secrets().within(ANSWER_LIMIT);
+        invocation.output_max_bytes = Some(ANSWER_MAX_BYTES);
+        match invocation.run(Input::Nothing, None) {
+            Ok(finished) if finished.is_success() => Ok(Some(finished.text())),
+            Ok(finished) => Err(format!("{} {}", self.program(), finished.describe())),
+            Err(error) if error.is_not_found() => Ok(None),
+            Err(error) => Err(format!("{error}: {}", error.source)),
+        }
+    }
+
+    fn inspect(self, names: &[&str]) -> Result<Option<Vec<Container>>, String> {
+        let Some(text) = self.ask(&[&["inspect", "--type", "container", "--"], names].concat())? else {
+            return Ok(None);
+        };
+        parse_containers(&text)
+            .map(Some)
+            .ok_or_else(|| format!("`{} inspect` printed invalid output", self.program()))
+    }
+
+    /// The containers that `filters` select, running or not; `Ok(None)` if the runtime is not installed.
+    pub fn containers(self, filters: &[&str]) -> Result<Option<Vec<Container>>, String> {
+        let list = || {
+            let Some(ids) = self.ask(&[&["ps", "--all", "--quiet"], filters].concat())? else {
+                return Ok(None);
+            };
+            let ids: Vec<&str> = ids.split_whitespace().collect();
+            if ids.is_empty() { Ok(Some(Vec::new())) } else { self.inspect(&ids) }
+        };
+        // One may be removed between the two questions.
+        list().or_else(|_: String| list())
+    }
+
+    /// Whether podman answers, perhaps behind Docker's client.
+    pub fn is_podman(self) -> bool {
+        self == Runtime::Podman
+            || self.ask(&["version"]).is_ok_and(|text| text.unwrap_or_default().contains("Podman"))
+    }
+
+    /// The id of the image `name`, with its prefix, if this machine has it.
+    pub fn image_id(self, name: &str) -> Option<String> {
+        Some(parse_images(&self.ask(&["image", "inspect", "--", name]).ok()??)?.pop()?.id)
+    }
+
+    fn volumes(self, names: &[&str]) -> Result<Vec<Volume>, String> {
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        let text = self.ask(&[&["volume", "inspect", "--"], names].concat())?.unwrap_or_default();
+        parse_volumes(&text)
+            .ok_or_else(|| format!("`{} volume inspect` printed invalid output", self.program()))
+    }
+
+    pub fn all_volumes(self) -> Result<Vec<Volume>, String> {
+        let names = self.ask(&["volume", "ls", "--quiet"])?.unwrap_or_default();
+        self.volumes(&Vec::from_iter(names.split_whitespace()))
+    }
+
+    /// `None` for one of the runtime's own, and for one that is gone.
+    fn network(self, name: &str) -> Option<ContainerNetwork> {
+        parse_networks(&self.ask(&["network", "inspect", "--", name]).ok()??)?.pop()
+    }
+
+    /// The directory in which it keeps its volumes; `None` if it does not answer.
+    pub fn volume_store(self) -> Option<PathBuf> {
+        // `docker` may be podman under another name.
+        let mut formats = ["{{.DockerRootDir}}/volumes", "{{.Store.VolumePath}}"].into_iter();
+        formats.find_map(|format| {
+            let path = PathBuf::from(self.ask(&["info", "--format", format]).ok()??.trim());
+            (path.is_absolute() && path != Path::new("/volumes")).then_some(path)
+        })
+    }
+
+    /// The first program for compose files that is installed, of those that go with this runtime.
+    pub fn compose(self) -> Option<Vec<String>> {
+        let all: &[&[&str]] = match self {
+            Runtime::Docker => &[&["docker", "compose"], &["docker-compose"]],
+            Runtime::Podman => &[&["podman-compose"], &["podman", "compose"], &["docker-compose"]],
+        };
+        let found = all.iter().find(|words| {
+            let invocation =
+                Invocation::new(words[0], words[1..].iter().chain(&["version"])).within(ANSWER_LIMIT);
+            invocation.without_secrets().run(Input::Nothing, None).is_ok_and(|finished| finished.is_success())
+        });
+        found.map(|words| words.iter().map(|word| (*word).to_owned()).collect())
+    }
+
+    /// The first runtime that has `image` on this machine.
+    pub fn with_image(image: &str) -> Option<Self> {
+        Self::ALL
+            .into_iter()
+            .find(|runtime| matches!(runtime.ask(&["image", "inspect", "--", image]), Ok(Some(_))))
+    }
+}
+
+/// The first answer of a runtime, or the reasons of all that are installed.
+fn first<T>(
+    what: &str,
+    ask: impl Fn(Runtime) -> Result<Option<T>, String>,
+) -> Result<(Runtime, T), ContainerError> {
+    let mut reasons = Vec::new();
+    for runtime in Runtime::ALL {
+        match ask(runtime) {
+            Ok(Some(found)) => return Ok((runtime, found)),
+            Ok(None) => {}
+            Err(why) => reasons.push(why),
+        }
+    }
+    let why =
+        if reasons.is_empty() { "neither docker nor podman is installed".into() } else { reasons.join("; ") };
+    Err(ContainerError(format!("cannot find {what}: {why}")))
+}
+
+/// The container with this name or id.
+pub fn find(name: &str) -> Result<(Runtime, Container), ContainerError> {
+    first(&format!("the container {name}"), |runtime| {
+        Ok(runtime.inspect(&[name])?.and_then(|mut found| found.pop()))
+    })
+}
+
+/// Whether `text` can be the name of a container.
+pub fn is_name(text: &str) -> bool {
+    text.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "_.-".contains(letter))
+}
+
+impl Container {
+    /// The mount that holds the container's file `inside`.
+    pub fn mount_of(&self, inside: &Path) -> Option<&ContainerMount> {
+        self.mounts
+            .iter()
+            .filter(|mount| inside.starts_with(&mount.target))
+            .max_by_key(|mount| mount.target.len())
+    }
+
+    /// Where this machine has the container's file `inside`; `None` if no volume or bind mount holds it.
+    pub fn path_outside(&self, inside: &Path) -> Option<PathBuf> {
+        let mount = self.mount_of(inside)?;
+        let rest = inside.strip_prefix(&mount.target).ok()?;
+        Some(mount.path_outside.as_ref()?.components().chain(rest.components()).collect())
+    }
+}

@@ -1,0 +1,154 @@
+//! Finds the files that compose files name: `env_file`, `include`, `extends`, and those of secrets and configs.
+//!
+//! No container tells of them, and the project does not start without them.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use engine::sys::file::read_text;
+use yaml_rust2::{Yaml, YamlLoader};
+
+use crate::parse::text::assignments;
+
+const FILE_MAX_BYTES: u64 = 4 << 20;
+/// Keys whose values are the user's own, whatever their keys are called.
+const FREE: [&str; 5] = ["environment", "labels", "args", "options", "driver_opts"];
+
+#[derive(Debug, Default)]
+pub struct Named {
+    pub files: BTreeSet<PathBuf>,
+    /// Compose files that cannot be read, and names with a variable that no `.env` sets.
+    pub unknown: BTreeSet<String>,
+    pub services: BTreeSet<String>,
+    /// Whether a compose file is included that is not on this machine, as one from a registry.
+    pub lacks_include: bool,
+    /// The variables of services whose values may come from the shell that runs compose.
+    pub open_variables: BTreeSet<String>,
+}
+
+impl Named {
+    /// Adds what the compose file `file` names; its paths begin at `directory`.
+    pub fn add(&mut self, file: &Path, directory: &Path) {
+        let text = read_text(file, FILE_MAX_BYTES).ok();
+        let Some(documents) = text.and_then(|text| YamlLoader::load_from_str(&text).ok()) else {
+            self.unknown.insert(file.display().to_string());
+            return;
+        };
+        let mut found = Vec::new();
+        documents.iter().for_each(|document| search(document, "", &mut found));
+        let services = documents.iter().filter_map(|document| document["services"].as_hash()).flatten();
+        self.services.extend(services.filter_map(|(name, _)| name.as_str().map(str::to_owned)));
+        self.open_variables.extend(documents.iter().flat_map(open_variables));
+        let variables = read_text(&directory.join(".env"), FILE_MAX_BYTES)
+            .map(|text| assignments(&text))
+            .unwrap_or_default();
+        for (name, is_compose) in [(".env", false)].into_iter().chain(found) {
+            let Some(name) = filled(name, &variables) else {
+                self.unknown.insert(name.to_owned());
+                continue;
+            };
+            let Some(path) = directory.join(name).canonicalize().ok().filter(|path| path.is_file()) else {
+                self.lacks_include |= is_compose;
+                continue;
+            };
+            if self.files.insert(path.clone()) && is_compose {
+                self.add(&path, path.parent().unwrap_or(directory));
+            }
+        }
+    }
+}
+
+/// Collects the names of files in `value`, which is that of `key`; each with whether it is a compose file.
+fn search<'y>(value: &'y Yaml, key: &str, found: &mut Vec<(&'y str, bool)>) {
+    match value {
+        Yaml::String(name) if ["include", "env_file", "label_file", "file"].contains(&key) => {
+            found.push((name, key == "include"))
+        }
+        Yaml::Array(items) => items.iter().for_each(|item| search(item, key, found)),
+        Yaml::Hash(table) if !FREE.contains(&key) => {
+            for (inner, value) in table {
+                let inner = match (key, inner.as_str().unwrap_or_default()) {
+                    ("extends", "file") => "include",
+                    (_, "path") => key,
+                    (_, inner) => inner,
+                };
+                search(value, inner, found);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// The variables in `environment` of each service that have no value, or one with `$`.
+fn open_variables(document: &Yaml) -> Vec<String> {
+    fn entries(value: &Yaml) -> Vec<(&str, bool)> {
+        match value {
+            Yaml::String(line) => {
+                vec![line.split_once('=').map_or((line, true), |(name, value)| (name, value.contains('$')))]
+            }
+            Yaml::Array(items) => items.iter().flat_map(entries).collect(),
+            Yaml::Hash(table) => table
+                .iter()
+                .flat_map(|(name, value)| match name.as_str().unwrap_or_default() {
+                    "<<" => entries(value),
+                    name => {
+                        vec![(name, value.is_null() || value.as_str().is_some_and(|text| text.contains('$')))]
+                    }
+                })
+                .collect(),
+            _ => Vec::new(),
+        }
+    }
+    let services = document["services"].as_hash().into_iter().flat_map(|table| table.values());
+    let all = services
+        .flat_map(|service| [&service["environment"], &service["<<"]["environment"]])
+        .flat_map(entries);
+    all.filter(|(_, is_open)| *is_open).map(|(name, _)| name.to_owned()).collect()
+}
+
+/// `name` with the values of `${NAME}` and `${NAME:-default}`; `None` if one has none.
+fn filled(name: &str, variables: &[(String, String)]) -> Option<String> {
+    let Some((before, rest)) = name.split_once("${") else {
+        return (!name.contains('$')).then(|| name.to_owned());
+    };
+    let (variable, after) = rest.split_once('}')?;
+    let (variable, default) =
+        variable.split_once('-').map_or((variable, None), |(name, default)| (name, Some(default)));
+    let value = variables
+        .iter()
+        .rfind(|(name, _)| name == variable.trim_end_matches(':'))
+        .map(|(_, value)| value.as_str());
+    Some(format!("{before}{}{}", value.or(default)?, filled(after, variables)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_outside_the_project_are_found_through_includes_and_variables() {
+        let area = tempfile::tempdir().unwrap();
+        let top = area.path().canonicalize().unwrap();
+        let main = "include: [{path: ../b/more.yml}]\nsecrets: {key: {file: '${KEYS}/key'}}\nservices:\n  web:\n    \
+            env_file: [{path: '../${STAGE:-live}.env'}, $UNSET/x]\n    environment: {file: ../other, A: $X, <<: {B: }}\n    working_dir: ../other";
+        let more =
+            "include: [../a/compose.yml]\nservices: {db: {env_file: db.env, environment: [C, D=1, E=$X]}}";
+        let files = [
+            ("a/compose.yml", main),
+            ("a/.env", "KEYS=../k"),
+            ("b/db.env", ""),
+            ("b/more.yml", more),
+            ("k/key", ""),
+            ("live.env", ""),
+        ];
+        for (name, text) in files.iter().chain(&[("other", "")]) {
+            std::fs::create_dir_all(top.join(name).parent().unwrap()).unwrap();
+            std::fs::write(top.join(name), text).unwrap();
+        }
+        let mut named = Named::default();
+        named.add(&top.join("a/compose.yml"), &top.join("a"));
+        assert_eq!(named.files, files.map(|(name, _)| top.join(name)).into());
+        assert_eq!(Vec::from_iter(named.open_variables), ["A", "B", "C", "E"]);
+        assert_eq!(named.unknown, ["$UNSET/x".to_owned()].into());
+    }
+}

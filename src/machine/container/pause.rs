@@ -1,0 +1,79 @@
+//! Pauses the containers that write to a project's files, and makes sure that they resume.
+//!
+//! Both are done by a script in the state directory, which stays there until they have resumed. The watchdog of
+//! `system::freeze` runs it if the backup is killed or takes too long. If the watchdog is killed too, the end of the
+//! backup's service runs it, or else the next backup.
+//!
+//! Docker calls a paused container unhealthy until its next health check, which may be minutes away, and proxies and
+//! supervisors act on that. So a container with a health check is frozen through its control group, if possible.
+
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use engine::sys::command::{Input, Invocation};
+use engine::sys::error::SysResult;
+use engine::sys::file::{atomic_write, create_private_dir};
+use engine::sys::{process, quote};
+
+use crate::container::Runtime;
+use crate::container::processes::Processes;
+use crate::freeze::FreezeSpec;
+use crate::model::containers::Container;
+
+const SCRIPT: &str = include_str!("pause.sh");
+const RESUME_LIMIT: Duration = Duration::from_secs(60);
+
+/// The script of the job `job`, which exists while its containers may be paused.
+pub fn script_of(state_dir: &Path, job: &str) -> PathBuf {
+    state_dir.join("paused").join(format!("{}.sh", &blake3::hash(job.as_bytes()).to_hex()[..32]))
+}
+
+/// Resumes what a killed backup has left paused, and returns whether there was such a backup.
+pub fn resume_leftovers(script: &Path) -> bool {
+    let resume = Invocation::new("sh", [script.as_os_str(), "resume".as_ref()]).without_secrets();
+    // If this fails, so does the next pause.
+    script.exists() && resume.within(RESUME_LIMIT).run(Input::Nothing, None).is_ok()
+}
+
+/// The containers to pause.
+pub struct Writers {
+    pub runtime: Runtime,
+    pub containers: Vec<Container>,
+}
+
+impl Writers {
+    /// Writes `script`, and returns the commands that pause for at most `limit`.
+    pub fn prepare(&self, script: &Path, limit: Duration) -> SysResult<FreezeSpec> {
+        let (processes, mut ids, mut freezers) = (Processes::of(&self.containers), Vec::new(), Vec::new());
+        let spares_health =
+            self.containers.iter().any(|one| one.has_health_check) && !self.runtime.is_podman();
+        for container in &self.containers {
+            let freezer =
+                processes.freezer(container).filter(|_| spares_health && container.has_health_check);
+            // The script splits its lists at spaces.
+            match freezer.and_then(|file| file.to_str().filter(|file| !file.contains(' ')).map(str::to_owned))
+            {
+                Some(file) => freezers.push(file),
+                None => ids.push(container.id.as_str()),
+            }
+        }
+        let [ids, freezers] = [ids.join(" "), freezers.join(" ")].map(|list| quote::script(&list));
+        let (runtime, owner) = (self.runtime.program(), process::id());
+        script.parent().map_or(Ok(()), create_private_dir)?;
+        atomic_write(&script.with_extension("sh.pausing"), b"")?;
+        let text = format!("runtime={runtime} owner={owner} ids={ids} freezers={freezers}\n{SCRIPT}");
+        atomic_write(script, text.as_bytes())?;
+        let word = quote::printed(script);
+        Ok(FreezeSpec {
+            freeze: vec![format!("sh {word} pause")],
+            thaw: vec![format!("test ! -e {word} || sh {word} resume")],
+            deadline: limit,
+            variables: Vec::new(),
+        })
+    }
+
+    pub fn mapped_inodes(&self) -> HashSet<u64> {
+        Processes::of(&self.containers).mapped_inodes()
+    }
+}

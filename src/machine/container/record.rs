@@ -1,0 +1,292 @@
+//! What a snapshot records of a compose project, in `/.lifeboat/project`: its containers, and its volumes as volumes.
+//!
+//! The files of a volume are saved under the path that they had. The record says whose they are, so that a rescue can
+//! put them wherever the new runtime keeps that volume.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use crate::container::Runtime;
+use crate::model::containers::{Container, ContainerMount, ContainerNetwork, Volume};
+
+pub const KIND: &str = "project";
+pub const DIRECTORY: &str = "/.lifeboat/project";
+pub const FILE_NAME: &str = "project.json";
+/// The output of `compose config`.
+pub const RESOLVED_NAME: &str = "compose.yml";
+/// The attachment's detail with a sentence about volumes that files alone do not bring back.
+pub const CAVEAT: &str = "volumes";
+/// The attachment's detail with a line for each service that was not healthy, as in `web kept restarting`.
+pub const FAULTS: &str = "faults";
+/// The attachment's detail with a line for each service: its name, and the id of its image.
+pub const IMAGES: &str = "images";
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Record {
+    pub name: String,
+    pub runtime: Runtime,
+    /// `None` if the project was started from another machine or from a container, as by Portainer.
+    pub directory: Option<PathBuf>,
+    pub compose_files: Vec<PathBuf>,
+    pub environment_files: Vec<PathBuf>,
+    /// The other files that its compose files name, such as `.env`.
+    #[serde(default)]
+    pub named_files: BTreeSet<PathBuf>,
+    /// The variables of services whose values may have come from the shell that ran compose.
+    #[serde(default)]
+    pub open_variables: BTreeSet<String>,
+    /// All that was to be saved of it.
+    pub paths: Vec<PathBuf>,
+    pub containers: Vec<Container>,
+    pub volumes: Vec<SavedVolume>,
+    /// Running containers whose services the compose files no longer have. They are not among `containers`.
+    #[serde(default)]
+    pub orphans: Vec<String>,
+    /// The networks that its containers are in, and that compose has not made for it.
+    #[serde(default)]
+    pub networks: Vec<ContainerNetwork>,
+    /// Data directories of servers that are dumped whole, each with its container. Only a paused project saves them.
+    pub dumped: Vec<(String, Top)>,
+    /// The compose that was installed, such as `docker compose`; empty if there was none.
+    #[serde(default)]
+    pub compose_program: Vec<String>,
+    /// Empty in the records of releases that have only noted each container's `image_id`.
+    #[serde(default)]
+    pub images: Vec<SavedImage>,
+    /// Mounted directories that the job excludes.
+    #[serde(default)]
+    pub left_out: Vec<Top>,
+    /// Where the bind mounts that are reached through a link really are.
+    #[serde(default)]
+    pub real_paths: BTreeMap<PathBuf, PathBuf>,
+    /// The mounts in which a container had a database open for writing, or a stopped server had its data.
+    #[serde(default)]
+    pub in_use: BTreeSet<PathBuf>,
+}
+
+/// An image that containers of the project run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SavedImage {
+    pub id: String,
+    /// As the first of those containers names it.
+    pub name: String,
+    /// The names by which exactly this image can be pulled.
+    pub digests: Vec<String>,
+    /// Its archive, below the attachment's directory, if no registry has it.
+    pub file: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SavedVolume {
+    pub volume: Volume,
+    /// Where its files were; `None` if it has none, or they could not be reached.
+    pub top: Option<Top>,
+}
+
+/// A directory with its owner and mode, which a runtime would choose anew.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Top {
+    pub path: PathBuf,
+    pub uid: u32,
+    pub gid: u32,
+    pub mode: u32,
+}
+
+impl Top {
+    /// One that cannot be looked at is reported by the backup, as any source is.
+    pub fn of(path: &Path) -> Self {
+        let found = path.metadata().map(|found| (found.uid(), found.gid(), found.mode() & 0o7777));
+        let (uid, gid, mode) = found.unwrap_or((0, 0, 0o755));
+        Self { path: path.to_owned(), uid, gid, mode }
+    }
+
+    /// The words that call `function` of a script with `place`, the owner and the mode.
+    pub fn call(&self, function: &str, place: &Path) -> Vec<String> {
+        let (owner, mode) = (format!("{}:{}", self.uid, self.gid), format!("{:o}", self.mode));
+        vec![function.to_owned(), place.display().to_string(), owner, mode]
+    }
+}
+
+/// Where a volume keeps its files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Backing<'a> {
+    /// In the runtime's own directory.
+    Runtime,
+    /// In this directory of the machine.
+    Directory(&'a str),
+    Memory,
+    /// On a share, on a device or with a plugin. It is mounted only while a container uses it.
+    Elsewhere,
+}
+
+impl Volume {
+    pub fn backing(&self) -> Backing<'_> {
+        let option = |name: &str| self.options.get(name).map(String::as_str);
+        let is_bind =
+            option("o").is_some_and(|all| all.split(',').any(|one| one == "bind" || one == "rbind"));
+        match (self.driver.as_str(), option("type"), option("device")) {
+            ("local", Some("tmpfs"), _) => Backing::Memory,
+            ("local", _, Some(directory)) if is_bind => Backing::Directory(directory),
+            ("local", _, None) => Backing::Runtime,
+            _ => Backing::Elsewhere,
+        }
+    }
+
+    /// Whether the runtime has named it, so that a new container gets another one.
+    pub fn is_anonymous(&self) -> bool {
+        self.name.len() == 64 && self.name.bytes().all(|byte| byte.is_ascii_hexdigit())
+    }
+}
+
+impl Container {
+    /// Its service in a compose project.
+    pub fn service(&self) -> &str {
+        self.labels.get("com.docker.compose.service").unwrap_or(&self.name)
+    }
+}
+
+impl Record {
+    /// The first container that has `volume`, and where it has it.
+    pub fn user_of(&self, volume: &Volume) -> Option<(&Container, &str)> {
+        self.containers.iter().find_map(|container| {
+            let mount = container
+                .mounts
+                .iter()
+                .find(|mount| mount.kind == "volume" && mount.source == volume.name)?;
+            Some((container, mount.target.as_str()))
+        })
+    }
+
+    /// A volume as people know it.
+    pub fn title(&self, volume: &Volume) -> String {
+        match self.user_of(volume).filter(|_| volume.is_anonymous()) {
+            Some((container, target)) => {
+                format!("the anonymous volume at {target} of {}", container.service())
+            }
+            None => format!("the volume {}", volume.name),
+        }
+    }
+
+    /// Where the files of `mount` really were; `None` for a mount without any.
+    pub fn path_of(&self, mount: &ContainerMount) -> Option<PathBuf> {
+        let path = match mount.kind.as_str() {
+            "volume" => {
+                &self.volumes.iter().find(|saved| saved.volume.name == mount.source)?.top.as_ref()?.path
+            }
+            "bind" => Path::new(&mount.source),
+            _ => return None,
+        };
+        Some(self.real(path))
+    }
+
+    /// Where `path` really was, if a link led to it.
+    pub fn real(&self, path: &Path) -> PathBuf {
+        self.real_paths.get(path).map_or(path, PathBuf::as_path).to_owned()
+    }
+
+    /// What its containers mount, for reading or writing.
+    pub fn mounted(&self) -> impl Iterator<Item = PathBuf> {
+        self.containers.iter().flat_map(|one| &one.mounts).filter_map(|mount| self.path_of(mount))
+    }
+
+    /// The files that compose reads.
+    pub fn files(&self) -> impl Iterator<Item = PathBuf> {
+        let named = self.compose_files.iter().chain(&self.environment_files).chain(&self.named_files);
+        named.cloned().chain(self.directory.iter().map(|directory| directory.join(".env")))
+    }
+
+    /// Whether `path` is saved only because it lies in one of the project's folders, as another project's data may.
+    pub fn surrounds(&self, path: &Path) -> bool {
+        self.saves(path) && !self.mounted().chain(self.files()).any(|own| own.starts_with(path))
+    }
+
+    /// Whether the folder `path` belongs to people or to the machine, whatever the project keeps in it: a home
+    /// directory, /etc, or a top directory such as /srv in which the project lies.
+    pub fn is_common(&self, path: &Path) -> bool {
+        let has_project =
+            self.directory.as_ref().is_some_and(|directory| self.real(directory).starts_with(path));
+        ["/root", "/home", "/etc"].iter().any(|known| path == Path::new(known))
+            || path
+                .parent()
+                .is_some_and(|above| ["/home", "/var/home"].iter().any(|known| above == Path::new(known)))
+            || has_project && path.components().count() <= 2
+    }
+
+    /// Whether the job is meant to save `path`.
+    pub fn saves(&self, path: &Path) -> bool {
+        let is_below = |own: &PathBuf| {
+            path.starts_with(own) || self.real_paths.get(own).is_some_and(|own| path.starts_with(own))
+        };
+        self.paths.iter().any(is_below) && !self.left_out.iter().any(|top| path.starts_with(&top.path))
+    }
+
+    /// The saved paths that `container` may write to.
+    pub fn written_by<'a>(&'a self, container: &'a Container) -> impl Iterator<Item = PathBuf> + 'a {
+        let mounts = container.mounts.iter().filter(|mount| mount.is_writable);
+        mounts.filter_map(|mount| self.path_of(mount)).filter(|path| self.saves(path))
+    }
+
+    /// The saved paths that any container may write to, without those that lie below others.
+    pub fn written(&self) -> Vec<PathBuf> {
+        outermost(self.containers.iter().flat_map(|container| self.written_by(container)))
+    }
+
+    /// Those in which the project may keep its own data: its volumes, its directory, and wherever it had a database open for
+    /// writing. Others may be shared with people and programs, as a folder of films is.
+    pub fn own_data(&self) -> Vec<PathBuf> {
+        let real = |path: &PathBuf| self.real(path);
+        let volumes = self.volumes.iter().filter(|saved| saved.volume.backing() == Backing::Runtime);
+        let mut own: Vec<PathBuf> =
+            volumes.filter_map(|saved| Some(saved.top.as_ref()?.path.clone())).collect();
+        own.extend(self.in_use.iter().chain(&self.directory).map(real));
+        let is_within =
+            |source: &&PathBuf| self.directory.as_ref().is_some_and(|top| source.starts_with(top));
+        own.extend(self.real_paths.keys().filter(is_within).map(real));
+        let written = self.containers.iter().flat_map(|container| self.written_by(container));
+        outermost(written.filter(|path| !self.is_common(path) && own.iter().any(|own| path.starts_with(own))))
+    }
+
+    /// The directory in which to call the compose `program`, and the call that finds the project as it was started.
+    pub fn compose_call(&self, program: &[String]) -> Option<(&Path, Vec<String>)> {
+        let (directory, first) = (self.directory.as_deref()?, self.compose_files.first()?);
+        let text = |path: &Path| path.display().to_string();
+        let mut call = [program, &["-p".into(), self.name.clone()]].concat();
+        if first.parent() != Some(directory) {
+            call.extend(["--project-directory".into(), text(directory)]);
+        }
+        call.extend(self.compose_files.iter().flat_map(|file| ["-f".into(), text(file)]));
+        call.extend(self.environment_files.iter().flat_map(|file| ["--env-file".into(), text(file)]));
+        (!program.is_empty()).then_some((directory, call))
+    }
+
+    /// Gives the containers their faults, from the text of the detail [`FAULTS`].
+    pub fn with_faults(mut self, faults: &str) -> Self {
+        for one in &mut self.containers {
+            let mut lines = faults.lines().filter_map(|line| line.split_once(' '));
+            one.fault =
+                lines.find(|(service, _)| *service == one.service()).map(|(_, fault)| fault.to_owned());
+        }
+        self
+    }
+
+    /// The containers that belong running. If none ran, the project may have been stopped for its backup.
+    pub fn wanted(&self) -> impl Iterator<Item = &Container> {
+        let is_stopped = self.is_stopped();
+        self.containers.iter().filter(move |container| container.is_running || is_stopped)
+    }
+
+    pub fn is_stopped(&self) -> bool {
+        !self.containers.iter().any(|container| container.is_running)
+    }
+}
+
+/// `paths` in order, without those that lie below others.
+pub fn outermost(paths: impl IntoIterator<Item = PathBuf>) -> Vec<PathBuf> {
+    let mut paths = Vec::from_iter(paths);
+    paths.sort();
+    paths.dedup_by(|later, earlier| later.starts_with(earlier));
+    paths
+}

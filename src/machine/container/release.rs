@@ -1,0 +1,137 @@
+//! Finds out what a project runs: its compose file as compose resolves it, and its exact images.
+
+use std::time::Duration;
+
+use engine::sys::command::{Input, Invocation};
+use serde_json::{Map, Value, json};
+use yaml_rust2::{Yaml, YamlLoader};
+
+use crate::container::record::{Record, SavedImage};
+use crate::model::containers::Container;
+use crate::parse::containers::parse_images;
+
+const ANSWER_LIMIT: Duration = Duration::from_secs(120);
+const ANSWER_MAX_BYTES: usize = 16 << 20;
+
+/// Ends the name of a file with the text of `pins`. It is no part of the project.
+pub const PINS: &str = "lifeboat-images.yml";
+
+/// The output of `compose config`; `Ok(None)` if the project has no compose file here, or compose is not installed.
+pub fn resolved(record: &Record) -> Result<Option<String>, String> {
+    let Some((directory, call)) = record.compose_call(&record.compose_program) else { return Ok(None) };
+    let ask = |options: &[&str]| {
+        let words = call[1..].iter().map(String::as_str).chain(options.iter().copied());
+        let mut invocation = Invocation::new(&call[0], words).without_secrets().within(ANSWER_LIMIT);
+        (invocation.environment.directory, invocation.output_max_bytes) =
+            (Some(directory.to_owned()), Some(ANSWER_MAX_BYTES));
+        match invocation.run(Input::Nothing, None) {
+            Ok(finished) if finished.is_success() => Ok(finished.text()),
+            Ok(finished) => Err(finished.describe()),
+            Err(error) => Err(error.source.to_string()),
+        }
+    };
+    // A service that was started with a profile is left out without it. Not every compose knows `*`.
+    let has_all = |text: &String| {
+        let document = parse(text);
+        record.containers.iter().all(|one| !document["services"][one.service()].is_badvalue())
+    };
+    match ask(&["config"]) {
+        Ok(text) if !has_all(&text) => Ok(Some(ask(&["--profile", "*", "config"]).unwrap_or(text))),
+        answer => answer.map(Some),
+    }
+}
+
+/// The resolved file `text`; every key of it is a bad value if it cannot be read.
+pub fn parse(text: &str) -> Yaml {
+    YamlLoader::load_from_str(text).ok().and_then(|all| all.into_iter().next()).unwrap_or(Yaml::BadValue)
+}
+
+/// A compose file that gives each service the image that it ran, if the `resolved` file names another for any: somebody
+/// had begun an upgrade by editing it.
+pub fn pins(record: &Record, resolved: &str) -> Option<String> {
+    let document = parse(resolved);
+    // podman completes the names.
+    let differs = |one: &&Container| {
+        document["services"][one.service()]["image"].as_str().is_some_and(|named| {
+            !one.image.ends_with(named) && !one.image.ends_with(&format!("{named}:latest"))
+        })
+    };
+    let pin = |one: &Container| (one.service().to_owned(), json!({ "image": one.image }));
+    let services: Map<String, Value> = record.containers.iter().filter(differs).map(pin).collect();
+    (!services.is_empty()).then(|| json!({ "services": services }).to_string())
+}
+
+/// Says which variables the containers have with other values than the `resolved` file gives them, if there are any.
+pub fn unapplied(record: &Record, resolved: &str) -> Option<String> {
+    let document = parse(resolved);
+    let differs = |name: &&String| {
+        record.containers.iter().any(|one| {
+            let given = document["services"][one.service()]["environment"][name.as_str()].as_str();
+            let values = given.zip(one.environment.get(*name).and_then(|value| value.expose()));
+            // Not every compose fills in variables, or doubles each `$`.
+            values.is_some_and(|(given, has)| given != has && !given.contains('$'))
+        })
+    };
+    let names: Vec<&str> = record.open_variables.iter().filter(differs).map(String::as_str).collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "{} runs with other values of {} than its files have, and a rescue would start it with those of the files; \
+             put the values into `.env`, or apply that file with `docker compose up -d`",
+            record.name,
+            names.join(", ")
+        )
+    })
+}
+
+/// The images of the record's containers. Those that cannot be pulled again get the name of a file.
+pub fn images(record: &Record, resolved: Option<&str>) -> Vec<SavedImage> {
+    let (document, mut images) = (parse(resolved.unwrap_or_default()), Vec::<SavedImage>::new());
+    for container in &record.containers {
+        let id = &container.image_id;
+        if images.iter().any(|known| known.id == *id) {
+            continue;
+        }
+        let answer = record.runtime.ask(&["image", "inspect", "--", id]).ok().flatten().unwrap_or_default();
+        let found = parse_images(&answer).and_then(|mut all| all.pop());
+        let mut digests = found.map(|image| image.digests).unwrap_or_default();
+        // podman names an image like this if it has never left the machine.
+        digests.retain(|digest| !digest.starts_with("localhost/"));
+        let is_built = !document["services"][container.service()]["build"].is_badvalue();
+        let is_offered =
+            |digest: &str| matches!(record.runtime.ask(&["manifest", "inspect", digest]), Ok(Some(_)));
+        let is_kept = !is_built && digests.iter().any(|digest| is_elsewhere(digest, id, &answer, is_offered));
+        let file = (!is_kept).then(|| format!("images/{}.tar", id.replace(':', "-")));
+        images.push(SavedImage { id: id.clone(), name: container.image.clone(), digests, file });
+    }
+    images
+}
+
+/// Whether a registry that outlives this machine has the image `id` as `digest`; `inspected` is the image's description.
+fn is_elsewhere(digest: &str, id: &str, inspected: &str, is_offered: impl Fn(&str) -> bool) -> bool {
+    if ["localhost:", "127.", "[::1]"].iter().any(|here| digest.starts_with(here)) {
+        return false;
+    }
+    // With containerd's store, Docker gives every image its id as a digest, also one that was built or loaded here. Its
+    // newer releases say where an image came from; otherwise only the registry knows.
+    let was_pulled = || {
+        serde_json::from_str::<Value>(inspected).is_ok_and(|all| all[0]["Identity"]["Pull"][0].is_object())
+    };
+    !digest.ends_with(id) || was_pulled() || is_offered(digest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_elsewhere;
+
+    #[test]
+    fn a_digest_alone_does_not_prove_that_an_image_can_be_pulled_after_a_loss() {
+        let unasked = |digest: &str| panic!("the registry was asked for {digest}");
+        assert!(is_elsewhere("app@sha256:b", "sha256:a", "[{}]", unasked));
+        assert!(!is_elsewhere("localhost:5000/app@sha256:b", "sha256:a", "[{}]", unasked));
+        let pulled = r#"[{"Identity": {"Pull": [{"Repository": "example.com/app"}]}}]"#;
+        assert!(is_elsewhere("example.com/app@sha256:a", "sha256:a", pulled, unasked));
+        for is_offered in [false, true] {
+            assert_eq!(is_elsewhere("app@sha256:a", "sha256:a", "[{}]", |_| is_offered), is_offered);
+        }
+    }
+}

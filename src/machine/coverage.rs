@@ -1,0 +1,289 @@
+//! Compares the file systems that a machine says it has with what a backup has taken.
+//!
+//! The answer comes from the captured state and the `Scope` alone. Both are in a snapshot, so a
+//! rebuild gets the same one as the backup, also for the snapshots of earlier releases.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use engine::filter::Rules;
+
+use crate::model::storage::Storage;
+use crate::model::storage::content::Content;
+use crate::model::storage::mounts::{Keeping, Mount};
+
+/// What a backup was asked to take.
+#[derive(Clone, Debug, Default)]
+pub struct Scope {
+    pub sources: Vec<PathBuf>,
+    pub rules: Rules,
+    /// File systems that the backup has passed, and in which it has found nothing to save.
+    pub spared: Vec<String>,
+}
+
+/// The detail of the system's attachment with `Scope::spared`, one on each line.
+pub const SPARED: &str = "spared";
+
+/// Where the subvolumes of btrfs appear that are not mounted by themselves. Read-only ones are snapshots.
+pub fn nested(storage: &Storage) -> Vec<String> {
+    let mut points = Vec::new();
+    for mount in &storage.mounts {
+        let content = mount.device.as_ref().and_then(|key| storage.device(key)?.content.as_ref());
+        let Some(Content::FileSystem(fs)) = content else { continue };
+        for subvolume in fs.subvolumes.iter().filter(|subvolume| !subvolume.is_read_only) {
+            let path = Path::new("/").join(&subvolume.path);
+            let is_mounted = storage
+                .mounts
+                .iter()
+                .any(|one| one.device == mount.device && path == Path::new(&one.fs_root));
+            let rest = path.strip_prefix(&mount.fs_root).ok().filter(|_| !is_mounted);
+            points.extend(rest.map(|rest| Path::new(&mount.target).join(rest).display().to_string()));
+        }
+    }
+    points.retain(|point| Mount::is_recorded_at(point));
+    points
+}
+
+/// Whether another file system was mounted on the same point after `mount`.
+fn is_covered(storage: &Storage, mount: &Mount) -> bool {
+    let last = storage.mounts.iter().rfind(|other| other.target == mount.target);
+    mount.target != "/" && last.is_some_and(|last| last.device != mount.device)
+}
+
+/// True for a subvolume where snapper and Timeshift keep their copies.
+fn is_copy(path: &str) -> bool {
+    let is_snappers =
+        path.ends_with("/snapshot") && path.rsplit('/').nth(1).is_some_and(|it| it.parse::<u32>().is_ok());
+    is_snappers || path.starts_with("timeshift-btrfs/")
+}
+
+/// True if `directory` has nothing but the repositories `stores`, as a disk for backups does.
+pub fn has_only_stores(directory: &Path, stores: &[PathBuf]) -> bool {
+    let is_spare = |entry: std::fs::DirEntry| {
+        entry.file_name() == "lost+found" || has_only_stores(&entry.path(), stores)
+    };
+    stores.iter().any(|store| store == directory)
+        || stores.iter().any(|store| store.starts_with(directory))
+            && directory.read_dir().is_ok_and(|mut entries| entries.all(|entry| entry.is_ok_and(is_spare)))
+}
+
+/// What became of the files of a file system; the better fate is the lower.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Fate {
+    Saved,
+    /// A pattern names it.
+    Excluded,
+    /// It is no source, and the backup has stayed on the file systems of those.
+    Passed,
+    /// fstab has it, and its device is there.
+    Unmounted,
+}
+
+impl Scope {
+    /// True if the backup is meant to have the whole machine.
+    pub fn is_whole(&self) -> bool {
+        self.sources.iter().any(|source| source == Path::new("/"))
+    }
+
+    /// The fate of each local file system, by its mount point.
+    pub fn fates(&self, storage: &Storage) -> BTreeMap<String, Fate> {
+        let mut fates = BTreeMap::new();
+        for entry in
+            storage.fstab.iter().filter(|entry| entry.device.is_some() && entry.target.starts_with('/'))
+        {
+            let has = |names: &[&str]| entry.options.iter().any(|option| names.contains(&option.as_str()));
+            let fate = match self.fate(entry.target.as_ref()) {
+                fate if has(&["x-systemd.automount"]) => fate,
+                _ if has(&["noauto", "bind", "rbind"]) || entry.fs_type == "swap" => continue,
+                Fate::Excluded => Fate::Excluded,
+                _ => Fate::Unmounted,
+            };
+            fates.insert(entry.target.as_str(), fate);
+        }
+        for mount in &storage.mounts {
+            // A bind mount, or a subvolume, may show what is saved under another name.
+            let has_it =
+                |other: &Mount| other.shows(mount) && self.fate(other.target.as_ref()) == Fate::Saved;
+            let own = self.fate(mount.target.as_ref());
+            if mount.keeping() != Keeping::Own {
+                fates.remove(mount.target.as_str());
+            } else {
+                fates
+                    .insert(&mount.target, if storage.mounts.iter().any(has_it) { Fate::Saved } else { own });
+            }
+        }
+        // The captured mounts leave out those of the kernel and of containers.
+        fates.retain(|point, fate| *fate != Fate::Unmounted || Mount::is_recorded_at(point));
+        let nested = nested(storage).into_iter().map(|point| (point.clone(), self.fate(point.as_ref())));
+        nested.chain(fates.into_iter().map(|(point, fate)| (point.to_owned(), fate))).collect()
+    }
+
+    /// What no mount shows and no pattern names: subvolumes of btrfs, as paths from the top of their file systems, and
+    /// `/UUID=…` for a file system of which only directories are mounted, or over which another one is.
+    pub fn hidden(&self, storage: &Storage) -> Vec<String> {
+        let mut paths = Vec::new();
+        // A container is given directories of disks that are not its own.
+        let is_root =
+            |mount: &Mount| mount.target == "/" && (mount.fs_root == "/" || mount.fs_type == "btrfs");
+        let is_machine = storage.mounts.iter().any(|mount| is_root(mount) && mount.device.is_some());
+        for device in &storage.devices {
+            let Some(Content::FileSystem(fs)) = &device.content else { continue };
+            let mounts = || storage.mounts.iter().filter(|mount| mount.device.as_ref() == Some(&device.key));
+            if mounts().next().is_none() {
+                continue;
+            }
+            if is_machine
+                && fs.fs_type != "btrfs"
+                && mounts().all(|mount| mount.fs_root != "/" || is_covered(storage, mount))
+            {
+                paths.extend(fs.uuid.iter().map(|uuid| format!("/UUID={uuid}")));
+            }
+            // One above a mounted one only holds that.
+            let is_shown = |path: &String| {
+                mounts().any(|mount| {
+                    Path::new(path).starts_with(&mount.fs_root) || Path::new(&mount.fs_root).starts_with(path)
+                })
+            };
+            let own = fs.subvolumes.iter().filter(|one| !one.is_read_only && !is_copy(&one.path));
+            paths.extend(
+                own.map(|one| format!("/{}", one.path.trim_start_matches('/')))
+                    .filter(|path| !is_shown(path)),
+            );
+        }
+        paths.retain(|path| Mount::is_recorded_at(path) && !self.rules.name(Path::new(path), Path::new("/")));
+        paths
+    }
+
+    /// That of a file system which is mounted at `point`.
+    pub fn fate(&self, point: &Path) -> Fate {
+        let source = self.sources.iter().filter(|source| point.starts_with(source)).max();
+        if source.is_some_and(|source| source == point) {
+            Fate::Saved
+        } else if self.spared.iter().any(|spared| point == Path::new(spared))
+            || self.rules.name(point, source.map_or(Path::new("/"), PathBuf::as_path))
+        {
+            Fate::Excluded
+        } else if source.is_some() && !self.rules.stay_on_one() {
+            Fate::Saved
+        } else {
+            Fate::Passed
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use engine::filter::{Filter, FilterOptions};
+
+    use super::Fate::{Excluded, Passed, Saved, Unmounted};
+    use super::*;
+    use crate::model::storage::Device;
+    use crate::model::storage::content::{FileSystem, Subvolume};
+    use crate::model::storage::mounts::FstabEntry;
+
+    /// The fates of /, /data, /home, /srv, /srv/deep and /var/www.
+    fn fates(sources: &[&str], exclude: &[&str], one_file_system: bool) -> Vec<Fate> {
+        let mount = |(target, device, fs_root, fs_type): (&str, &str, &str, &str)| Mount {
+            target: target.into(),
+            device: Some(device.to_owned()).filter(|device| !device.is_empty()),
+            fs_root: fs_root.into(),
+            fs_type: fs_type.into(),
+            ..Mount::default()
+        };
+        let mounts = [
+            ("/", "a", "/@", "btrfs"),
+            ("/home", "a", "/@home", "btrfs"),
+            ("/srv", "b", "/", "ext4"),
+            ("/srv/deep", "c", "/", "xfs"),
+            ("/var/www", "b", "/www", "ext4"),
+            ("/media/cd", "d", "/", "iso9660"),
+            ("/net", "", "/", "nfs4"),
+        ];
+        let entry = |(target, option): (&str, &str)| FstabEntry {
+            target: target.into(),
+            device: Some("e".into()),
+            options: vec![option.into()],
+            ..FstabEntry::default()
+        };
+        let fstab = [("/data", "defaults"), ("/spare", "noauto"), ("none", "sw"), ("/srv", "defaults")];
+        let storage = Storage {
+            mounts: mounts.map(mount).into(),
+            fstab: fstab.map(entry).into(),
+            ..Storage::default()
+        };
+        let exclude = exclude.iter().map(|pattern| (*pattern).to_owned()).collect();
+        let filter =
+            Filter::new(FilterOptions { exclude, one_file_system, ..FilterOptions::default() }).unwrap();
+        let sources = sources.iter().map(PathBuf::from).collect();
+        Scope { sources, rules: filter.kept().unwrap_or_default(), spared: Vec::new() }
+            .fates(&storage)
+            .into_values()
+            .collect()
+    }
+
+    #[test]
+    fn a_subvolume_that_no_mount_shows_is_named_unless_it_is_a_copy() {
+        let paths = [
+            "@",
+            "@/var/lib/machines",
+            "@data",
+            "@vm-snapshots",
+            "@s/7/snapshot",
+            "timeshift-btrfs/snapshots/1/@",
+        ];
+        let subvolumes = paths.map(|path| Subvolume { path: path.into(), ..Subvolume::default() }).into();
+        let content = Some(Content::FileSystem(FileSystem { subvolumes, ..FileSystem::default() }));
+        let storage = Storage {
+            devices: vec![Device { key: "a".into(), content, ..Device::default() }],
+            mounts: vec![Mount {
+                target: "/".into(),
+                device: Some("a".into()),
+                fs_root: "/@".into(),
+                ..Mount::default()
+            }],
+            ..Storage::default()
+        };
+        assert_eq!(Scope::default().hidden(&storage), ["/@data", "/@vm-snapshots"]);
+        let filter =
+            Filter::new(FilterOptions { exclude: vec!["/@data".into()], ..FilterOptions::default() })
+                .unwrap();
+        assert_eq!(
+            Scope { rules: filter.kept().unwrap(), ..Scope::default() }.hidden(&storage),
+            ["/@vm-snapshots"]
+        );
+    }
+
+    #[test]
+    fn the_rest_of_a_file_system_is_named_if_no_mount_shows_its_top() {
+        let hidden = |roots: [&str; 2], other: &str| {
+            let content = Content::FileSystem(FileSystem { uuid: Some("1".into()), ..FileSystem::default() });
+            let mount = |target: &str, key: &str, root: &str| Mount {
+                target: target.into(),
+                device: Some(key.into()),
+                fs_root: root.into(),
+                ..Mount::default()
+            };
+            Scope::default().hidden(&Storage {
+                devices: vec![Device { key: "b".into(), content: Some(content), ..Device::default() }],
+                mounts: vec![
+                    mount("/", "a", roots[0]),
+                    mount("/var/www", "b", roots[1]),
+                    mount(other, "c", "/"),
+                ],
+                ..Storage::default()
+            })
+        };
+        assert_eq!(hidden(["/", "/www"], "/srv"), ["/UUID=1"]);
+        assert_eq!(hidden(["/", "/"], "/var/www"), ["/UUID=1"]);
+        assert!(hidden(["/", "/"], "/srv").is_empty() && hidden(["/guest", "/www"], "/srv").is_empty());
+    }
+
+    #[test]
+    fn each_local_file_system_is_saved_excluded_by_name_or_missing() {
+        assert_eq!(fates(&["/"], &[], false), [Saved, Unmounted, Saved, Saved, Saved, Saved]);
+        assert_eq!(fates(&["/"], &[], true), [Saved, Unmounted, Passed, Passed, Passed, Passed]);
+        assert_eq!(fates(&["/", "/srv"], &["/data"], true), [Saved, Excluded, Passed, Saved, Passed, Saved]);
+        let named = fates(&["/", "/srv/deep", "/home/anna"], &["/srv/*", "www"], true);
+        assert_eq!(named, [Saved, Unmounted, Passed, Excluded, Saved, Excluded]);
+    }
+}

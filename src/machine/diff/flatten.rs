@@ -1,0 +1,131 @@
+//! A state as a list of paths with values: `accounts.users[root].shell` is `/bin/bash`.
+
+use std::collections::BTreeMap;
+
+use engine::text::format::cut;
+use serde_json::Value;
+
+use crate::diff::keys;
+use crate::model::Sensitive;
+
+/// Maximum length of a displayed value. Comparisons always use the whole value.
+const SHOWN_MAX_CHARS: usize = 200;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Item {
+    /// A list item as a whole. Its fields also have their own entries below its path.
+    Whole(Value),
+    /// A plain value, or a list of them.
+    Leaf(Value),
+    /// The hash of a sensitive value; `None` if the value was redacted.
+    Hidden(Option<[u8; 32]>),
+}
+
+impl Item {
+    pub fn shown(&self) -> String {
+        let text = match self {
+            Item::Whole(value) => summary(value),
+            Item::Leaf(value) => text(value),
+            Item::Hidden(_) => "(not shown)".to_owned(),
+        };
+        cut(&text, SHOWN_MAX_CHARS)
+    }
+}
+
+/// All items by path. The path of a list item ends with `]`; the paths of its fields start with it.
+pub fn flatten(state: &Value) -> BTreeMap<String, Item> {
+    let mut items = BTreeMap::new();
+    for (name, value) in state.as_object().into_iter().flatten() {
+        add(name, name, value, &mut items);
+    }
+    items
+}
+
+/// Adds `value` at `path`; `plain` is the path without keys. The model has at most a dozen levels.
+fn add(path: &str, plain: &str, value: &Value, items: &mut BTreeMap<String, Item>) {
+    match value {
+        Value::Object(fields) => {
+            for (name, value) in fields {
+                // Names of settings may contain dots, so they are in brackets, like keys.
+                let (path, plain) = if keys::is_map(plain) {
+                    (format!("{path}[{name}]"), plain.to_owned())
+                } else {
+                    (format!("{path}.{name}"), format!("{plain}.{name}"))
+                };
+                add(&path, &plain, value, items);
+            }
+        }
+        Value::Array(list) if list.iter().any(Value::is_object) => add_list(path, plain, list, items),
+        Value::Array(list) if keys::is_set(plain) => {
+            for member in list {
+                let name = text(member).replace(['[', ']'], "_");
+                items.insert(format!("{path}[{name}]"), Item::Whole(member.clone()));
+            }
+        }
+        value if keys::is_sensitive(plain) => {
+            let text = value.as_str().unwrap_or_default();
+            let hash = (text != Sensitive::REDACTED).then(|| *blake3::hash(text.as_bytes()).as_bytes());
+            items.insert(path.to_owned(), Item::Hidden(hash));
+        }
+        value => {
+            items.insert(path.to_owned(), Item::Leaf(keys::normal(plain, value)));
+        }
+    }
+}
+
+fn add_list(path: &str, plain: &str, list: &[Value], items: &mut BTreeMap<String, Item>) {
+    for (index, value) in list.iter().enumerate() {
+        let key = keys::key(plain, value).unwrap_or_else(|| format!("#{index}"));
+        let mut place = format!("{path}[{key}]");
+        let mut count = 1;
+        // Keys can repeat: several versions of a package, or several routes to a destination.
+        while items.contains_key(&place) {
+            count += 1;
+            place = format!("{path}[{key} #{count}]");
+        }
+        items.insert(place.clone(), Item::Whole(value.clone()));
+        add(&place, plain, value, items);
+    }
+}
+
+/// A plain value, or a list of them, as one line.
+fn text(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Array(items) => items.iter().map(text).collect::<Vec<_>>().join(", "),
+        other => other.to_string(),
+    }
+}
+
+fn summary(value: &Value) -> String {
+    const IDENTIFYING: [&str; 19] = [
+        "version",
+        "state",
+        "source",
+        "name",
+        "image",
+        "value",
+        "uid",
+        "gid",
+        "home",
+        "fs_type",
+        "size_bytes",
+        "file",
+        "address",
+        "addresses",
+        "gateway",
+        "interface",
+        "command",
+        "label",
+        "hash",
+    ];
+    if !value.is_object() {
+        return text(value);
+    }
+    let fields = IDENTIFYING.iter().filter_map(|name| {
+        let value = value.get(name).filter(|value| !value.is_object())?;
+        let is_list = value.as_array().is_some_and(|list| list.iter().any(Value::is_object));
+        (!is_list).then(|| format!("{name} {}", text(value)))
+    });
+    fields.take(3).collect::<Vec<_>>().join(", ")
+}

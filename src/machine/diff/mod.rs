@@ -1,0 +1,261 @@
+//! Compares two captured states: the differences, their severity, and their meaning for a restore.
+//!
+//! States are compared as trees of values, so new fields of the model are included automatically; the few
+//! exceptions are listed ([`keys::is_ignored`]). Items of lists are matched by the field that identifies them
+//! (a device's key, a user's name), so that their order only counts where it has a meaning. If a part could
+//! not be captured on one side, the difference is reported as unknown, not as removed.
+
+mod flatten;
+pub mod judge;
+pub mod keys;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use crate::diff::flatten::{Item, flatten};
+use crate::model::storage::content::Content;
+use crate::model::storage::{Device, DeviceKind, Disk};
+use crate::model::{ModelError, Outcome, SystemState};
+
+pub const SCHEMA: &str = "lifeboat.system-diff/1";
+
+/// The kind of a change from the first state to the second.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ChangeKind {
+    /// Present only in the second state.
+    Added,
+    /// Present only in the first state.
+    Removed,
+    Changed,
+    /// Could not be captured on one side.
+    Unknown,
+}
+
+impl ChangeKind {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            ChangeKind::Added => "added",
+            ChangeKind::Removed => "removed",
+            ChangeKind::Changed => "changed",
+            ChangeKind::Unknown => "unknown",
+        }
+    }
+}
+
+/// The importance of a difference for a restore, in ascending order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Severity {
+    /// The value changes by itself, or is regenerated anyway.
+    Info,
+    /// The machine works, but slightly differently.
+    Minor,
+    /// A service or connection is missing or works differently.
+    Major,
+    /// The machine may not start, or a rebuild needs other disks or another plan.
+    Critical,
+}
+
+impl Severity {
+    pub const ALL: [Severity; 4] = [Severity::Info, Severity::Minor, Severity::Major, Severity::Critical];
+
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Severity::Info => "info",
+            Severity::Minor => "minor",
+            Severity::Major => "major",
+            Severity::Critical => "critical",
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Change {
+    /// The part of the state, such as `packages`.
+    pub section: String,
+    /// The path, such as `packages.installed[nginx:amd64].version`.
+    pub path: String,
+    pub change: ChangeKind,
+    pub severity: Severity,
+    /// The old value, shortened; `None` if it was added.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub old: Option<String>,
+    /// The new value, shortened; `None` if it was removed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub new: Option<String>,
+    /// The consequence of restoring the first state.
+    pub meaning: &'static str,
+}
+
+/// All differences, with a count for each severity.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Difference {
+    pub schema: &'static str,
+    pub old: String,
+    pub new: String,
+    /// Sorted by descending severity, then by path.
+    pub changes: Vec<Change>,
+    /// The number of changes of each severity; always has all four keys.
+    pub counts: BTreeMap<&'static str, usize>,
+}
+
+impl Difference {
+    pub fn count(&mut self) {
+        self.counts = Severity::ALL.iter().map(|severity| (severity.as_str(), 0)).collect();
+        for change in &self.changes {
+            *self.counts.entry(change.severity.as_str()).or_default() += 1;
+        }
+    }
+}
+
+/// Compares two states. `names` holds the titles of the old and the new state.
+pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result<Difference, ModelError> {
+    let is_whole = old.root == "/" && new.root == "/" || old.root.is_empty() || new.root.is_empty();
+    let mut changes = Vec::new();
+    let unknown = unknown_sections(old, new, names, &mut changes);
+    let new = &with_old_disks(old, new.clone(), &mut changes);
+    let (old_items, new_items) = (flatten(&old.to_value()?), flatten(&new.to_value()?));
+    let paths: BTreeSet<&String> = old_items.keys().chain(new_items.keys()).collect();
+    let mut covered: Option<String> = None;
+    for path in paths {
+        let section = section_of(path);
+        // The contents of an added or removed item are reported with the item.
+        let is_covered = covered.as_ref().is_some_and(|whole| path.starts_with(whole.as_str()));
+        let plain = keys::plain(path);
+        let is_live_only = !is_whole && keys::needs_running_system(&plain);
+        // Skip raw program output: its parsed form is already in the document.
+        let is_output = path.starts_with("files[outputs/");
+        if is_covered || is_output || unknown.contains(section) || is_live_only || keys::is_ignored(&plain) {
+            continue;
+        }
+        let (before, after) = (old_items.get(path), new_items.get(path));
+        if before == after || hides(before) || hides(after) {
+            continue;
+        }
+        if matches!((before, after), (Some(Item::Whole(_)), None) | (None, Some(Item::Whole(_)))) {
+            covered = Some(path.clone());
+        } else if matches!(before, Some(Item::Whole(_))) {
+            // The item exists on both sides, so its fields are compared separately.
+            continue;
+        }
+        changes.push(change(path, before, after));
+    }
+    if !is_whole {
+        changes.push(Change {
+            section: "host".to_owned(),
+            path: "root".to_owned(),
+            change: ChangeKind::Unknown,
+            severity: Severity::Info,
+            old: Some(old.root.clone()),
+            new: Some(new.root.clone()),
+            meaning: "One side is a directory: disks, the kernel's network and running services are not \
+                      compared.",
+        });
+    }
+    changes.sort_by(|left, right| (right.severity, &left.path).cmp(&(left.severity, &right.path)));
+    let mut found = Difference {
+        schema: SCHEMA,
+        old: names.0.to_owned(),
+        new: names.1.to_owned(),
+        changes,
+        counts: BTreeMap::new(),
+    };
+    found.count();
+    Ok(found)
+}
+
+/// Reports each disk in `new` that has the partition table of a disk found only in `old`, as happens after a
+/// rebuild. The replacement is given the old disk's identity, so that their contents are compared.
+fn with_old_disks(old: &SystemState, mut new: SystemState, changes: &mut Vec<Change>) -> SystemState {
+    let table = |device: &Device| match &device.content {
+        Some(Content::PartitionTable(table)) => table.uuid.clone(),
+        _ => None,
+    };
+    let lacks = |state: &SystemState, key: &str| state.storage.devices.iter().all(|one| one.key != key);
+    for lost in &old.storage.devices {
+        let is_lost = table(lost).is_some() && lacks(&new, &lost.key);
+        let replaces = |one: &&mut Device| is_lost && table(one) == table(lost) && lacks(old, &one.key);
+        let Some(found) = new.storage.devices.iter_mut().find(replaces) else { continue };
+        let (DeviceKind::Disk(was), DeviceKind::Disk(is)) = (&lost.kind, &mut found.kind) else { continue };
+        *is = Disk { has_grub: is.has_grub, logical_sector_bytes: is.logical_sector_bytes, ..was.clone() };
+        let key = std::mem::replace(&mut found.key, lost.key.clone());
+        let parents = new.storage.devices.iter_mut().flat_map(|one| &mut one.parents);
+        let names = parents.chain(new.boot.loaders.iter_mut().flat_map(|one| &mut one.disks));
+        names.filter(|name| **name == key).for_each(|name| name.clone_from(&lost.key));
+        changes.push(Change {
+            section: "storage".to_owned(),
+            path: format!("storage.devices[{}]", lost.key),
+            change: ChangeKind::Changed,
+            severity: Severity::Info,
+            old: Some(lost.key.clone()),
+            new: Some(key),
+            meaning: "Expected after a rebuild: another disk has this partition table.",
+        });
+    }
+    new
+}
+
+fn section_of(path: &str) -> &str {
+    path.split(['.', '[']).next().unwrap_or(path)
+}
+
+/// True if the value was redacted, and so cannot be compared.
+fn hides(item: Option<&Item>) -> bool {
+    matches!(item, Some(Item::Hidden(None)))
+}
+
+/// Sections that are missing on one side because their collector failed.
+fn unknown_sections(
+    old: &SystemState,
+    new: &SystemState,
+    names: (&str, &str),
+    changes: &mut Vec<Change>,
+) -> BTreeSet<String> {
+    let mut unknown = BTreeSet::new();
+    for (state, name) in [(old, names.0), (new, names.1)] {
+        for report in &state.collectors {
+            if !matches!(report.outcome, Outcome::Failed | Outcome::TimedOut) {
+                continue;
+            }
+            if unknown.insert(report.name.clone()) {
+                changes.push(Change {
+                    section: report.name.clone(),
+                    path: report.name.clone(),
+                    change: ChangeKind::Unknown,
+                    severity: Severity::Major,
+                    old: None,
+                    new: Some(format!("{name}: {}", report.warnings.first().map_or("", String::as_str))),
+                    meaning: "This part was not captured on one side, so it is not compared.",
+                });
+            }
+        }
+    }
+    unknown
+}
+
+fn change(path: &str, before: Option<&Item>, after: Option<&Item>) -> Change {
+    let kind = match (before, after) {
+        (None, _) => ChangeKind::Added,
+        (_, None) => ChangeKind::Removed,
+        _ => ChangeKind::Changed,
+    };
+    let (old, new) = (before.map(Item::shown), after.map(Item::shown));
+    // An added or removed field is a change of the item that it belongs to.
+    let is_item = [before, after].iter().any(|side| matches!(side, Some(Item::Whole(_))));
+    let kind = if is_item || !path.contains(['[', '.']) { kind } else { ChangeKind::Changed };
+    let plain = keys::plain(path);
+    let (severity, meaning) = judge::judge(&plain, kind, old.as_deref(), new.as_deref());
+    Change {
+        section: section_of(path).to_owned(),
+        path: path.to_owned(),
+        change: kind,
+        severity,
+        old,
+        new,
+        meaning,
+    }
+}

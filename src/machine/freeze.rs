@@ -1,0 +1,89 @@
+//! Freezes applications or file systems for as short a time as possible, and always thaws them.
+//!
+//! A watchdog process is started before anything is frozen, and only that process thaws: on request, at the
+//! deadline, or if the main process ends. So a database never stays frozen for longer than configured.
+
+use std::time::{Duration, Instant};
+
+use engine::base::monitor::Interrupt;
+use engine::sys::command::{Input, Invocation};
+use engine::sys::error::SysError;
+use engine::sys::watchdog::{Cause, Order, Watchdog};
+
+const THAW_LIMIT: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FreezeSpec {
+    pub freeze: Vec<String>,
+    /// Shell commands that thaw, in order. They may also run if freezing failed.
+    pub thaw: Vec<String>,
+    /// Maximum time that anything stays frozen, measured from before the first command.
+    pub deadline: Duration,
+    pub variables: Vec<(String, String)>,
+}
+
+/// Freezing or thawing failed. The thaw commands were run regardless.
+#[derive(Debug, thiserror::Error)]
+pub enum FreezeError {
+    /// The watchdog could not be started, so nothing was frozen.
+    #[error("nothing was frozen, because the process that thaws cannot be started")]
+    Watchdog(#[source] SysError),
+    #[error("`{command}` {how}; it was thawed again")]
+    Freeze { command: String, how: String },
+    #[error("IT MAY STILL BE FROZEN: {what}")]
+    Thaw { what: String },
+}
+
+/// A frozen application or file system; thawed when dropped.
+#[derive(Debug)]
+pub struct Frozen {
+    watchdog: Watchdog,
+    begun: Instant,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Thawed {
+    /// False if the deadline passed before the thaw was requested.
+    pub in_time: bool,
+    /// An upper bound on the time spent frozen.
+    pub after: Duration,
+}
+
+pub fn freeze(spec: &FreezeSpec, interrupt: &Interrupt) -> Result<Frozen, FreezeError> {
+    let order = Order {
+        deadline: spec.deadline,
+        commands: spec.thaw.clone(),
+        variables: spec.variables.clone(),
+        limit: THAW_LIMIT,
+    };
+    let begun = Instant::now();
+    let watchdog = Watchdog::arm(&order).map_err(FreezeError::Watchdog)?;
+    let frozen = Frozen { watchdog, begun };
+    for command in &spec.freeze {
+        let left = spec.deadline.saturating_sub(begun.elapsed());
+        let mut invocation =
+            Invocation::shell(command).within(left.max(Duration::from_millis(1))).without_secrets();
+        for (name, value) in &spec.variables {
+            invocation = invocation.variable(name, value);
+        }
+        let how = match invocation.run(Input::Nothing, Some(interrupt)) {
+            Ok(finished) if finished.is_success() => continue,
+            Ok(finished) => finished.describe(),
+            Err(error) => format!("cannot be run: {}", error.source),
+        };
+        frozen.thaw()?;
+        return Err(FreezeError::Freeze { command: command.clone(), how });
+    }
+    Ok(frozen)
+}
+
+impl Frozen {
+    pub fn thaw(self) -> Result<Thawed, FreezeError> {
+        let report = self.watchdog.act().map_err(|error| FreezeError::Thaw { what: error.to_string() })?;
+        if report.failures.is_empty() {
+            Ok(Thawed { in_time: report.cause == Cause::Asked, after: self.begun.elapsed() })
+        } else {
+            Err(FreezeError::Thaw { what: report.failures.join("; ") })
+        }
+    }
+}

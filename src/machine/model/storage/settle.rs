@@ -1,0 +1,86 @@
+//! Corrects where the kernel's view of LVM misleads. Earlier releases have stored that view, so this is done on reading too.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize as _, Deserializer};
+
+use crate::model::storage::{Device, Storage};
+
+/// Moves each device behind its parents; `links` gives its name and theirs. Those in a cycle, which no kernel reports, come last.
+pub fn parents_first<T>(mut left: Vec<T>, links: fn(&T) -> (&String, &Vec<String>)) -> Vec<T> {
+    let mut ordered = Vec::with_capacity(left.len());
+    loop {
+        let open: BTreeSet<String> = left.iter().map(|one| links(one).0.clone()).collect();
+        let count = ordered.len();
+        ordered.extend(left.extract_if(.., |one| !links(one).1.iter().any(|name| open.contains(name))));
+        if ordered.len() == count {
+            ordered.append(&mut left);
+            return ordered;
+        }
+    }
+}
+
+pub fn settled(mut storage: Storage) -> Storage {
+    // The kernel may list a volume before those devices of its group on which it does not lie.
+    let (mut later, mut backwards) = (BTreeSet::new(), storage.devices.iter().rev());
+    if !backwards.all(|one| later.insert(&one.key) && !one.parents.iter().any(|key| later.contains(key))) {
+        storage.devices = parents_first(storage.devices, |device| (&device.key, &device.parents));
+    }
+    let fstab = storage.fstab.iter_mut().map(|entry| &mut entry.device);
+    for key in fstab.chain(storage.crypttab.iter_mut().map(|entry| &mut entry.device)).flatten() {
+        if let Some(volume) = shown_by(&storage.devices, key) {
+            key.clone_from(&volume.key);
+        }
+    }
+    storage
+}
+
+pub fn read<'de, D: Deserializer<'de>>(from: D) -> Result<Storage, D::Error> {
+    Storage::deserialize(from).map(settled)
+}
+
+/// The volume whose UUID the inner device `key` shows too.
+fn shown_by<'a>(devices: &'a [Device], key: &str) -> Option<&'a Device> {
+    let uuid = devices.iter().find(|one| one.key == key && one.is_inside_lvm())?.uuid()?;
+    devices
+        .iter()
+        .filter(|one| one.uuid() == Some(uuid) && !one.is_inside_lvm())
+        .min_by_key(|one| one.is_snapshot())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::SystemState;
+    use crate::model::storage::DeviceKind;
+    use crate::model::storage::content::{Content, FileSystem};
+    use crate::model::storage::mounts::FstabEntry;
+
+    #[test]
+    fn a_stored_volume_follows_its_group_and_fstab_names_it_rather_than_its_half() {
+        let disk = |key: &str| Device { key: key.into(), ..Device::default() };
+        let above = |key, kind, parents: &[&str]| Device {
+            kind,
+            parents: parents.iter().map(|key| (*key).into()).collect(),
+            content: Some(Content::FileSystem(FileSystem {
+                uuid: Some("F".into()),
+                ..FileSystem::default()
+            })),
+            ..disk(key)
+        };
+        let mut state = SystemState::default();
+        state.storage.devices = vec![
+            disk("a"),
+            above("half", DeviceKind::Other { name: "lvm".into() }, &["a"]),
+            above("volume", DeviceKind::Volume(Default::default()), &["a", "b"]),
+            disk("b"),
+        ];
+        state.storage.fstab = vec![FstabEntry { device: Some("half".into()), ..FstabEntry::default() }];
+        let read: SystemState = serde_json::from_value(serde_json::to_value(state).unwrap()).unwrap();
+        assert_eq!(
+            Vec::from_iter(read.storage.devices.iter().map(|one| &one.key)),
+            ["a", "b", "half", "volume"]
+        );
+        assert_eq!(read.storage.fstab[0].device.as_deref(), Some("volume"));
+    }
+}

@@ -1,0 +1,447 @@
+//! Makes the rebuilt machine bootable: initial RAM disk, boot loader and the firmware's entry.
+//!
+//! This runs the restored machine's own tools in a chroot, with the kernel's file systems mounted, because
+//! those tools know what their release's boot loader needs. A UEFI boot loader is also installed at the
+//! removable path, which any firmware tries if it has no boot entry.
+
+use crate::action::{Action, CommandLine, Operation, Place, Stage, Stdin, disk};
+use crate::model::boot::{EfiEntry, Firmware, Loader};
+use crate::model::packages::PackageManager;
+use crate::model::storage::content::Content;
+use crate::model::storage::{Device, DeviceKind};
+use crate::rebuild::actions::bound;
+use crate::rebuild::contrast;
+use crate::rebuild::error::RebuildError;
+use crate::rebuild::identity::{step, uuid_of};
+use crate::rebuild::inspect::Inspection;
+use crate::rebuild::request::Rebuild;
+use crate::rebuild::stack::Stack;
+use crate::rebuild::ties;
+use crate::script;
+
+/// Directories that are bind-mounted below the new root.
+const BOUND: &[&str] = &["/dev", "/proc", "/sys", "/run"];
+const EFI_VARIABLES: &str = "/sys/firmware/efi/efivars";
+const EFI_DIRECTORY: &str = "/boot/efi";
+
+/// Makes the swap file `$0` of `$1` bytes, which backups leave out, unless its disk is left out too. btrfs swaps only
+/// to a file that it does not copy on writes.
+const SWAP_FILE: &str = script!("boot/swap_file.sh").trim_ascii();
+
+/// With `MODULES=dep`, the drivers would be those for the rescue system's loop device.
+const FOR_ANY_HARDWARE: &str = script!("boot/any_hardware.sh").trim_ascii();
+
+/// Writes `$2` for the device `$1` in the file `$0`. Unless udev runs, grub-mkconfig names the rescue system's device.
+const ROOT_BY_NAME: &str =
+    r#"for node in "$1" "$(readlink -f "$1")"; do sed -i "s|root=$node\\b|root=$2|" "$0"; done"#;
+
+/// Lets the key file `$1` open the container `$0`, whose passphrase is the input.
+const ADD_KEY: &str = script!("boot/add_key.sh").trim_ascii();
+
+pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
+    let mut needs = rebuild.mounts.clone();
+    needs.extend(
+        rebuild.actions.iter().filter(|action| action.stage == Stage::Boot).map(|action| action.id.clone()),
+    );
+    let has_variables = stack.options.firmware == Firmware::Uefi;
+    let bound = BOUND.iter().chain(has_variables.then_some(&EFI_VARIABLES));
+    for path in bound {
+        let action = bind(stack.root, path, &needs);
+        needs.push(action.id.clone());
+        rebuild.binds.push(action.id.clone());
+        rebuild.actions.push(action);
+    }
+    let maker = BootPlanner { stack, is_rpm: stack.state.packages.manager == PackageManager::Rpm };
+    let mut add = |id: &str, title: &str, commands: Vec<CommandLine>| {
+        let action = step(id, title, commands.into(), &needs);
+        needs.push(action.id.clone());
+        rebuild.actions.push(action);
+    };
+    for (id, title, commands) in ties::loosen(stack, &mut rebuild.warnings) {
+        add(id, title, commands);
+    }
+    for (name, command) in maker.key_files() {
+        add(&format!("key-file:{name}"), &format!("let its key file open {name}"), vec![command]);
+    }
+    if !stack.options.is_same_hardware {
+        match maker.initramfs() {
+            Some(command) => add("initramfs", "make the initial RAM disks for this hardware", vec![command]),
+            None => rebuild.warnings.push(
+                "the program that made the initial RAM disk is unknown: the captured one is kept, and \
+                 may lack drivers"
+                    .into(),
+            ),
+        }
+    }
+    let loaders = &stack.state.boot.loaders;
+    let mut installed = Vec::new();
+    for loader in loaders {
+        match maker.loader(loader) {
+            Ok(steps) => {
+                steps.into_iter().for_each(|(id, title, commands)| add(&id, &title, commands));
+                installed.push(loader);
+            }
+            Err(warning) => rebuild.warnings.push(warning),
+        }
+    }
+    if loaders.is_empty() {
+        rebuild
+            .warnings
+            .push("no boot loader was captured, so none is installed: install one before restarting".into());
+    }
+    for (id, title, commands) in maker.other_efi_partitions() {
+        add(&id, &title, commands);
+    }
+    if let Some((title, command)) = maker.entry() {
+        add("boot-entry", &title, vec![command]);
+    }
+    for swap in stack.storage().swaps.iter().filter(|swap| swap.is_file && swap.name.starts_with('/')) {
+        // The kernel does not count the page with the header.
+        let bytes = swap.size_bytes.div_ceil(1 << 20).saturating_mul(1 << 20).to_string();
+        let command = maker.inside(&["sh", "-c", SWAP_FILE, &swap.name, &bytes]);
+        add(&format!("swap:{}", swap.name), &format!("make the swap file {}", swap.name), vec![command]);
+    }
+    let inspect = Operation::Inspect(maker.inspection(installed.first().copied()));
+    rebuild.actions.push(step("inspect", "check what the next boot needs", inspect, &needs));
+    Ok(())
+}
+
+fn bind(root: &str, path: &str, needs: &[String]) -> Action {
+    let place = format!("{root}{path}");
+    let operation = Operation::Run { commands: vec![CommandLine::new(["mount", "--bind", path, &place])] };
+    bound(
+        step(&format!("bind:{path}"), &format!("bind {path} below the new root"), operation, needs),
+        path,
+        &place,
+    )
+}
+
+/// An id, a title and the commands.
+type Made = (String, String, Vec<CommandLine>);
+
+struct BootPlanner<'a> {
+    stack: &'a Stack<'a>,
+    is_rpm: bool,
+}
+
+impl BootPlanner<'_> {
+    fn inside(&self, words: &[&str]) -> CommandLine {
+        CommandLine::new(words.iter().copied()).within(self.stack.root)
+    }
+
+    /// `loader` is the one that starts the machine.
+    fn inspection(&self, loader: Option<&Loader>) -> Inspection {
+        let stack = self.stack;
+        let mut paths = Vec::new();
+        for device in stack.devices() {
+            match &device.kind {
+                DeviceKind::Volume(volume) => paths.push(format!("/dev/{}/{}", volume.group, volume.name)),
+                DeviceKind::Raid(raid) => {
+                    let own = raid
+                        .name
+                        .iter()
+                        .flat_map(|name| [name.as_str()].into_iter().chain(name.rsplit(':').next()));
+                    paths.extend(own.map(|name| format!("/dev/md/{name}")));
+                }
+                DeviceKind::Opened(_) => {}
+                _ => continue,
+            }
+            paths.push(stack.node(device));
+        }
+        let efi = loader.filter(|loader| loader.platform.ends_with("efi"));
+        Inspection {
+            root: stack.root.to_owned(),
+            nodes: stack.devices().map(|device| stack.node(device)).collect(),
+            paths,
+            grub: loader.filter(|loader| loader.name == "grub").map(|loader| self.grub_file(loader)),
+            efi: efi.map(|loader| loader.efi_directory.as_deref().unwrap_or(EFI_DIRECTORY).to_owned()),
+            kernels: stack
+                .state
+                .boot
+                .kernels
+                .iter()
+                .filter_map(|kernel| kernel.image.clone().zip(kernel.initramfs.clone()))
+                .collect(),
+            has_loader: loader.is_some(),
+            likeness: contrast::likeness(stack),
+        }
+    }
+
+    /// Each half of a mirror has an EFI system partition, but only one is mounted, and so in the backup.
+    fn other_efi_partitions(&self) -> Vec<Made> {
+        let stack = self.stack;
+        let all = || {
+            stack
+                .devices()
+                .filter(|one| one.is_efi_partition() && matches!(one.content, Some(Content::FileSystem(_))))
+        };
+        let Some(first) = all().filter_map(|one| stack.mounted_at(&one.key)).min() else { return Vec::new() };
+        let from = format!("{}{first}", stack.root);
+        let others = all()
+            .filter(|one| stack.storage().mounts.iter().all(|mount| mount.device.as_ref() != Some(&one.key)));
+        let copy = |device: &Device| {
+            let command =
+                CommandLine::new(["sh", "-c", script!("boot/copy_efi.sh"), "sh", &from, &stack.node(device)]);
+            (
+                format!("boot-loader:copy:{}", device.name),
+                format!("copy {first} to {}", device.name),
+                vec![command],
+            )
+        };
+        others.filter(|one| stack.mounted_at(&one.key) != Some(first)).map(copy).collect()
+    }
+
+    /// A container that was made anew knows only the passphrase that was asked for.
+    fn key_files(&self) -> Vec<(&str, CommandLine)> {
+        let (stack, mut all) = (self.stack, Vec::new());
+        for entry in stack.storage().crypttab.iter().filter(|entry| entry.key_file.starts_with('/')) {
+            let is_new = |key: &&str| stack.is_rebuilt(key) && stack.storage().children(key).next().is_some();
+            let Some(device) =
+                entry.device.as_deref().filter(is_new).and_then(|key| stack.storage().device(key))
+            else {
+                continue;
+            };
+            if matches!(&device.content, Some(Content::Luks(luks)) if luks.header_file.is_none()) {
+                let file = format!("{}{}", stack.root, entry.key_file);
+                let command = CommandLine::new(["sh", "-c", ADD_KEY, &stack.node(device), &file]);
+                let stdin = Stdin::Secret(format!("luks-{}", entry.name));
+                all.push((entry.name.as_str(), CommandLine { stdin, ..command }));
+            }
+        }
+        all
+    }
+
+    fn initramfs(&self) -> Option<CommandLine> {
+        let captured = self.stack.state.boot.initramfs.as_ref().map(|initramfs| initramfs.tool.as_str());
+        let usual = match self.stack.state.packages.manager {
+            PackageManager::Dpkg => Some("initramfs-tools"),
+            PackageManager::Rpm => Some("dracut"),
+            PackageManager::Pacman => Some("mkinitcpio"),
+            PackageManager::Unknown => None,
+        };
+        match captured.or(usual)? {
+            "initramfs-tools" if self.stack.is_in_images() => {
+                Some(self.inside(&["sh", "-c", FOR_ANY_HARDWARE]))
+            }
+            "dracut" if self.stack.is_in_images() => {
+                Some(self.inside(&["dracut", "--force", "--regenerate-all", "--no-hostonly"]))
+            }
+            "initramfs-tools" => Some(self.inside(&["update-initramfs", "-u", "-k", "all"])),
+            "dracut" => Some(self.inside(&["dracut", "--force", "--regenerate-all"])),
+            "mkinitcpio" => Some(self.inside(&["mkinitcpio", "-P"])),
+            "booster" => Some(self.inside(&["/usr/lib/booster/regenerate_images"])),
+            _ => None,
+        }
+    }
+
+    fn loader(&self, loader: &Loader) -> Result<Vec<Made>, String> {
+        match (loader.name.as_str(), loader.platform.as_str()) {
+            ("grub", "bios" | "i386-pc") => Ok(self.grub_bios(loader)),
+            ("grub", platform) if platform == "efi" || platform.ends_with("-efi") => {
+                Ok(self.grub_efi(loader))
+            }
+            ("systemd-boot", _) => Ok(vec![self.systemd_boot(loader)]),
+            (name, platform) => Err(format!(
+                "the boot loader {name} ({platform}) is not installed again: do it by hand before restarting"
+            )),
+        }
+    }
+
+    fn grub(&self, tool: &str) -> String {
+        format!("{}-{tool}", if self.is_rpm { "grub2" } else { "grub" })
+    }
+
+    fn grub_bios(&self, loader: &Loader) -> Vec<Made> {
+        let stack = self.stack;
+        let disks = stack.mapping.iter().filter(|(key, _)| {
+            let has_grub = stack
+                .storage()
+                .device(key)
+                .is_some_and(|device| matches!(&device.kind, DeviceKind::Disk(disk) if disk.has_grub));
+            has_grub || loader.disks.iter().any(|disk| disk == *key)
+        });
+        let mut chosen: Vec<_> = disks.map(|(_, mapped)| mapped).collect();
+        if chosen.is_empty() {
+            chosen = stack
+                .mapping
+                .iter()
+                .filter(|(key, _)| stack.carries_root(key))
+                .map(|(_, mapped)| mapped)
+                .collect();
+        }
+        let mut made = vec![self.grub_config(loader)];
+        for mapped in chosen {
+            let name = &mapped.to.name;
+            let (install, node) = (self.grub("install"), disk(name));
+            made.push((
+                format!("boot-loader:bios:{name}"),
+                format!("install GRUB for BIOS on {name}"),
+                vec![self.inside(&[&install, "--target=i386-pc", "--no-floppy", &node])],
+            ));
+        }
+        made
+    }
+
+    fn grub_directory(&self) -> &'static str {
+        if self.is_rpm { "/boot/grub2" } else { "/boot/grub" }
+    }
+
+    fn grub_file(&self, loader: &Loader) -> String {
+        let own = loader.configuration.clone().filter(|path| path.starts_with("/boot/"));
+        own.unwrap_or_else(|| format!("{}/grub.cfg", self.grub_directory()))
+    }
+
+    /// The node of the root file system while it is rebuilt, and a name that its kernel will find it by.
+    fn root_names(&self) -> Option<(String, String)> {
+        let stack = self.stack;
+        let key = stack.storage().mounts.iter().rfind(|mount| mount.target == "/")?.device.as_deref()?;
+        let device = stack.storage().device(key)?;
+        if matches!(device.kind, DeviceKind::Volume(_) | DeviceKind::Opened(_)) {
+            return None;
+        }
+        let is_plain = |name: &&str| name.chars().all(|c| c.is_ascii_alphanumeric() || "=-_/.".contains(c));
+        let words = stack.state.boot.command_line.iter().flat_map(|line| line.split_whitespace());
+        let was = words.filter_map(|word| word.strip_prefix("root=")).next_back();
+        // A kernel without an initial RAM disk finds only a PARTUUID.
+        let was = was.filter(|name| name.starts_with("PARTUUID=")).filter(is_plain);
+        let name = was.map(str::to_owned).or_else(|| Some(format!("UUID={}", uuid_of(stack, key)?)))?;
+        Some((stack.node(device), name))
+    }
+
+    /// Regenerates GRUB's configuration. Removes any `device.map`, which still refers to the old disks.
+    fn grub_config(&self, loader: &Loader) -> Made {
+        let (directory, config) = (self.grub_directory(), &self.grub_file(loader));
+        let make = self.inside(&[&self.grub("mkconfig"), "-o", config]);
+        // The rescue system must not appear in the menu.
+        let make = make.variable("GRUB_DISABLE_OS_PROBER", "true");
+        let mut commands = vec![self.inside(&["rm", "-f", &format!("{directory}/device.map")]), make];
+        let renaming =
+            |(node, name): (String, String)| self.inside(&["sh", "-c", ROOT_BY_NAME, config, &node, &name]);
+        commands.extend(self.root_names().map(renaming));
+        let id = format!("boot-loader:config:{}", loader.platform);
+        (id, "write the boot loader's configuration".to_owned(), commands)
+    }
+
+    fn grub_efi(&self, loader: &Loader) -> Vec<Made> {
+        let directory = loader.efi_directory.as_deref().unwrap_or(EFI_DIRECTORY);
+        let own = self.vendor(loader);
+        let mut commands = Vec::new();
+        if self.is_rpm {
+            // The signed binaries were restored with the files; grub2-install would overwrite them.
+            commands.push(self.fallback(directory, &own));
+        } else {
+            let install = self.grub("install");
+            let (target, into) =
+                (format!("--target={}", self.efi_target(loader)), format!("--efi-directory={directory}"));
+            let id = format!("--bootloader-id={own}");
+            commands.push(self.inside(&[&install, &target, &into, &id, "--no-nvram"]));
+            commands.push(self.inside(&[&install, &target, &into, "--removable", "--no-nvram"]));
+        }
+        let made = ("boot-loader:efi".to_owned(), "install GRUB for UEFI".to_owned(), commands);
+        if self.is_rpm { vec![made] } else { vec![self.grub_config(loader), made] }
+    }
+
+    /// The directory below `EFI` with the loader's own programs.
+    fn vendor(&self, loader: &Loader) -> String {
+        let program =
+            loader.efi_programs.iter().find(|path| !path.to_ascii_uppercase().contains("/EFI/BOOT/"));
+        let parts = program.map(|path| path.split('/').filter(|part| !part.is_empty()).collect::<Vec<_>>());
+        let vendor = parts.and_then(|parts| (parts.len() > 1).then(|| parts[1].to_owned()));
+        vendor.unwrap_or_else(|| self.stack.state.host.os.id.clone())
+    }
+
+    fn efi_target(&self, loader: &Loader) -> String {
+        if loader.platform.ends_with("-efi") {
+            return loader.platform.clone();
+        }
+        let is_narrow = self.stack.state.boot.firmware_bits == Some(32);
+        match self.stack.state.host.architecture.as_str() {
+            "aarch64" => "arm64-efi".to_owned(),
+            "riscv64" => "riscv64-efi".to_owned(),
+            _ if is_narrow => "i386-efi".to_owned(),
+            _ => "x86_64-efi".to_owned(),
+        }
+    }
+
+    /// Copies the vendor's programs to the firmware's default path, unless a loader is already there.
+    fn fallback(&self, directory: &str, vendor: &str) -> CommandLine {
+        let script = script!("boot/removable.sh");
+        self.inside(&["sh", "-c", script, directory, vendor])
+    }
+
+    fn systemd_boot(&self, loader: &Loader) -> Made {
+        let directory = loader.efi_directory.as_deref().unwrap_or(EFI_DIRECTORY);
+        let path = format!("--esp-path={directory}");
+        let command = self.inside(&["bootctl", &path, "--no-variables", "install"]);
+        ("boot-loader:systemd-boot".to_owned(), "install systemd-boot".to_owned(), vec![command])
+    }
+
+    /// Creates the UEFI boot entry, if this machine uses UEFI and will boot from the target disk.
+    fn entry(&self) -> Option<(String, CommandLine)> {
+        let efi =
+            self.stack.state.boot.efi.as_ref().filter(|_| self.stack.options.firmware == Firmware::Uefi)?;
+        let by_number = |number: &String| efi.entries.iter().find(|entry| entry.number == *number);
+        let tried = efi.current.iter().chain(&efi.order).filter_map(by_number);
+        let (entry, name, number) = tried.filter_map(|entry| self.place_of(entry)).next()?;
+        let (uuid, loader) = (entry.partition.as_deref()?, entry.loader.as_deref()?);
+        // The machine also boots from the removable path, so a full variable store is not an error.
+        let script = script!("boot/firmware_entry.sh");
+        let (node, number) = (disk(&name), number.to_string());
+        let command = CommandLine::new(["sh", "-c", script, uuid, &node, &number, &entry.label, loader]);
+        Some((format!("tell the firmware to start {}", entry.label), command))
+    }
+
+    /// The target disk and partition of an entry; `None` for an image, which this machine will not boot.
+    fn place_of<'e>(&self, entry: &'e EfiEntry) -> Option<(&'e EfiEntry, String, u32)> {
+        let uuid = entry.partition.as_deref()?;
+        self.stack.devices().find_map(|device| match &device.kind {
+            DeviceKind::Partition(part) if part.uuid.as_deref() == Some(uuid) => {
+                let mapped = self.stack.mapping.get(device.parents.first()?.as_str())?;
+                let is_here = matches!(mapped.to.place, Place::Device(_));
+                is_here.then(|| (entry, mapped.to.name.clone(), part.number))
+            }
+            _ => None,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::action::Check;
+
+    #[test]
+    #[ignore = "system"]
+    fn a_bind_within_one_file_system_is_seen_and_another_mount_is_not_taken_for_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = |name: &str| dir.path().join(name).display().to_string();
+        let (root, from, other) = (path("root"), path("from"), path("other"));
+        let place = format!("{root}{from}");
+        for made in [&from, &other, &place] {
+            std::fs::create_dir_all(made).unwrap();
+        }
+        let action = bind(&root, &from, &[]);
+        let Some(Check::Succeeds(check)) = &action.check else { panic!("{action:?}") };
+        let quoted = |command: &CommandLine| command.display();
+        let (check, release) = (quoted(check), quoted(&action.release[0]));
+        let Operation::Run { commands } = &action.operation else { panic!("{action:?}") };
+        let absent = format!("if {check}; then exit 9; fi");
+        let script = format!(
+            "set -ex; {absent}; {mount}; {check}; {release}; {absent}; \
+             mount --bind {other} {place}; {absent}; {release}; findmnt --mountpoint {place}",
+            mount = quoted(&commands[0])
+        );
+        let unshare = |script: &str| {
+            let mut command = std::process::Command::new("unshare");
+            command.args(["--user", "--map-root-user", "--mount", "sh", "-c", script]).output().unwrap()
+        };
+        if !testutils::skip::are_there(&["unshare", "mount", "findmnt"]) {
+            return;
+        }
+        if !unshare("true").status.success() {
+            return testutils::skip::skip("there are no user namespaces for us");
+        }
+        let ended = unshare(&script);
+        assert!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));
+    }
+}

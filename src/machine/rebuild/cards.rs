@@ -1,0 +1,192 @@
+//! Lets each network card of the new machine take the place of an old one.
+//!
+//! The new card gets the old one's name from udev, and its hardware address replaces the old one in the network's files. That
+//! serves netplan, networkd, NetworkManager and ifupdown alike, and firewalls and all else that names an interface too.
+
+use std::collections::BTreeMap;
+
+use crate::action::Operation;
+use crate::model::network::{Interface, Network};
+use crate::rebuild::error::RebuildError;
+use crate::rebuild::hardware::Card;
+use crate::rebuild::identity::{file, step};
+use crate::rebuild::request::Rebuild;
+use crate::rebuild::rewrite::Rewrite;
+use crate::rebuild::stack::Stack;
+
+const NAME_MAX_BYTES: usize = 15;
+/// Where installers and guides put hardware addresses, besides the files of the network's manager.
+const OTHER_FILES: [&str; 3] = [
+    "/etc/udev/rules.d/70-persistent-net.rules",
+    "/etc/cloud/cloud.cfg.d/50-curtin-networking.cfg",
+    "/etc/cloud/cloud.cfg.d/90-installer-network.cfg",
+];
+
+type Reason<'a> = &'a dyn Fn(&Interface, &Card) -> bool;
+
+/// The cards that the machine has used; those that lead to its gateway come first.
+pub fn used(network: &Network) -> Vec<&Interface> {
+    let connected = network.connected().into_iter().flat_map(|top| network.stack_of(top));
+    let mut used: Vec<&Interface> = Vec::new();
+    for one in connected.chain(network.interfaces.iter().filter(|one| one.master.is_some())) {
+        // Azure shows a card twice, with one address.
+        if one.card_address().is_some() && used.iter().all(|other| other.card_address() != one.card_address())
+        {
+            used.push(one);
+        }
+    }
+    used
+}
+
+/// The card `here` for each old name. What is not `decided`, by name and hardware address, goes by the old hardware address, then by
+/// network, cable, name and order.
+pub fn choose<'a>(
+    network: &'a Network,
+    here: &[Card],
+    decided: impl Iterator<Item = (&'a String, &'a String)>,
+) -> BTreeMap<&'a str, Card> {
+    let (mut free, mut chosen) = (here.to_vec(), BTreeMap::new());
+    for (name, mac) in decided {
+        let at = free.iter().position(|card| card.mac.eq_ignore_ascii_case(mac));
+        chosen.insert(
+            name.as_str(),
+            at.map_or_else(|| Card { mac: mac.clone(), ..Card::default() }, |at| free.remove(at)),
+        );
+    }
+    let reasons: [Reason<'_>; 6] = [
+        &|old, new| old.card_address() == Some(&new.mac),
+        &|old, new| network.subnets(&old.name).iter().any(|subnet| new.subnets.contains(subnet)),
+        &|old, new| new.has_link == Some(true) && old.name == new.name,
+        &|_, new| new.has_link == Some(true),
+        &|old, new| old.name == new.name,
+        &|_, _| true,
+    ];
+    let is_wireless = |name: &str| name.starts_with("wl");
+    for fits in reasons {
+        for old in used(network) {
+            let at = free
+                .iter()
+                .position(|new| fits(old, new) && is_wireless(&old.name) == is_wireless(&new.name));
+            if let Some(at) = at.filter(|_| !chosen.contains_key(old.name.as_str())) {
+                chosen.insert(&old.name, free.remove(at));
+            }
+        }
+    }
+    chosen
+}
+
+pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
+    let (network, decided) =
+        (&stack.state.network, stack.options.interfaces.iter().map(|one| (&one.name, &one.mac)));
+    let chosen = choose(network, &stack.options.present.cards, decided);
+    used(network).into_iter().for_each(|old| compare(stack, old, chosen.get(old.name.as_str()), rebuild));
+    let mut words = BTreeMap::new();
+    let mut links = Vec::new();
+    for (name, new) in &chosen {
+        let old = network.interfaces.iter().find(|old| old.name == *name);
+        match old.and_then(|old| old.permanent_mac.as_ref().or(old.mac.as_ref())) {
+            Some(mac) if !mac.eq_ignore_ascii_case(&new.mac) => {
+                drop(words.insert(mac.clone(), new.mac.clone()))
+            }
+            Some(_) if new.name == *name || new.name.is_empty() => continue,
+            _ => {}
+        }
+        if let Some(first) =
+            named_by_kernel(name, &stack.options.present.cards).filter(|first| first.mac != new.mac)
+        {
+            rebuild.hardware.lacks.push(format!(
+                "the kernel gives the name {name} to the card {0}, and udev may fail to pass it on to {1}; move the cable to {0}, \
+                 and choose that card",
+                first.mac, new.mac
+            ));
+        }
+        links.push(((*name).to_owned(), &new.mac));
+    }
+    let is_in_the_way = |card: &&Card| {
+        chosen.contains_key(card.name.as_str()) && chosen.values().all(|one| one.mac != card.mac)
+    };
+    let spares = stack.options.present.cards.iter().filter(is_in_the_way);
+    links.extend(spares.enumerate().map(|(number, card)| (format!("spare{number}"), &card.mac)));
+    let mut needs = rebuild.mounts.clone();
+    let paths = network.configuration.iter().map(String::as_str).chain(OTHER_FILES);
+    for path in paths
+        .filter(|path| path.starts_with('/') && !path.starts_with("/etc/network/if-") && !words.is_empty())
+    {
+        let rewrite = Rewrite::Words { words: words.clone(), ignore_case: true };
+        let operation =
+            Operation::RewriteFile { root: stack.root.to_owned(), path: path.to_owned(), rewrite };
+        let action = step(
+            &format!("network:{path}"),
+            &format!("name the new cards in {path}"),
+            operation,
+            &rebuild.mounts,
+        );
+        needs.push(action.id.clone());
+        rebuild.actions.push(action);
+    }
+    for (name, mac) in links {
+        if name.is_empty()
+            || name.len() > NAME_MAX_BYTES
+            || !name.chars().all(|c| c.is_ascii_alphanumeric() || "_-.".contains(c))
+        {
+            return Err(RebuildError::Hostile { what: "network interface", name });
+        }
+        // A bridge, bond or VLAN takes its card's address, but has no path.
+        let text = format!("[Match]\nMACAddress={mac}\nPath=*\n\n[Link]\nName={name}\n");
+        let operation = file(stack, &format!("/etc/systemd/network/10-lifeboat-{name}.link"), &text, 0o644);
+        rebuild.actions.push(step(
+            &format!("network:{name}"),
+            &format!("keep the name {name} for {mac}"),
+            operation,
+            &needs,
+        ));
+    }
+    Ok(())
+}
+
+/// The card that has `name` before udev runs.
+fn named_by_kernel<'a>(name: &str, here: &'a [Card]) -> Option<&'a Card> {
+    let number: usize = name.strip_prefix("eth")?.parse().ok()?;
+    here.iter().find(|card| card.name == name).or(here.get(number)).filter(|_| here.len() > 1)
+}
+
+fn compare(stack: &Stack<'_>, old: &Interface, new: Option<&Card>, rebuild: &mut Rebuild) {
+    let (network, name) = (&stack.state.network, &old.name);
+    let above = network.connected().into_iter().filter(|top| network.stack_of(top).contains(&old));
+    let address = above.flat_map(|top| &top.addresses).find(|address| address.scope == "global");
+    let is_leased = address.is_some_and(|address| address.is_dynamic);
+    let address = address
+        .map(|one| if is_leased { ", DHCP".into() } else { format!(", {}", one.with_prefix()) })
+        .unwrap_or_default();
+    let new = match new {
+        Some(new) => {
+            if is_leased && old.card_address() != Some(&new.mac) {
+                rebuild.warnings.push(format!(
+                    "{name} may get another address: if the DHCP server reserves one, tell it {}",
+                    new.mac
+                ));
+            }
+            if new.has_link == Some(false) {
+                rebuild.warnings.push(format!("the card that replaces {name}, {}, has no cable", new.mac));
+            }
+            format!("{} {}{}", new.name, new.mac, if new.has_link == Some(false) { ", NO CABLE" } else { "" })
+        }
+        None if stack.is_in_images() => {
+            rebuild.warnings.push(format!(
+                "the system expects its network card {name}; for a machine with another, add --card {name}=HARDWARE-ADDRESS"
+            ));
+            "not known".into()
+        }
+        None => {
+            rebuild.hardware.lacks.push(format!(
+                "no network card takes the place of {name}, so the machine will not be on that network"
+            ));
+            "NONE".into()
+        }
+    };
+    rebuild.hardware.add(
+        "card",
+        format!("{name} {}{address}", old.card_address().unwrap_or_default()),
+        new.trim().to_owned(),
+    );
+}

@@ -1,0 +1,204 @@
+//! Restores package repositories, installs missing or outdated packages, and sets their apt marks.
+
+use std::borrow::Borrow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use engine::text::escape::glob;
+
+use crate::action::{CommandLine, Operation, Stage, Stdin};
+use crate::model::packages::{Package, PackageManager, PackageStatus};
+use crate::model::{DIRECTORY, RawFile};
+use crate::rebuild::converge::{Converge, chain};
+use crate::rebuild::request::Rebuild;
+use crate::script;
+
+/// Maximum number of packages named in a warning.
+const NAMED_MAX: usize = 10;
+
+/// Installs the packages on standard input, one name and version per line, with `held` if exactly that
+/// version is required. If a version is not available, it installs the newest and reports that. Packages
+/// that are not available at all are listed, and cause a failure after everything else was installed. Newer
+/// installed packages are kept. If installed packages conflict with new ones, they are listed and nothing is
+/// installed. No service is started meanwhile, because it would run with a new configuration on data that is
+/// about to be overwritten. `apt-cache show` also succeeds for a missing version, and then prints nothing.
+const APT_INSTALL: &str = script!("packages/apt_install.sh");
+const DNF_INSTALL: &str = script!("packages/dnf_install.sh");
+
+/// Writes its input to the file `$0`, with the mode `$1`.
+const WRITE: &str = r#"umask 022 && mkdir -p -- "${0%/*}" && cat > "$0" && chmod "$1" "$0""#;
+
+/// An `apt-mark` state, with a predicate for the packages that have it.
+type Mark = (&'static str, fn(&Package) -> bool);
+/// Name and architecture: a program may be installed for several architectures.
+type Key<'a> = (&'a str, &'a str);
+
+fn key(package: &Package) -> Key<'_> {
+    (&package.name, &package.architecture)
+}
+
+pub(super) fn plan(asked: &Converge<'_>, rebuild: &mut Rebuild) {
+    let (old, new) = (&asked.captured.packages, &asked.here.packages);
+    if old.manager != new.manager || !matches!(old.manager, PackageManager::Dpkg | PackageManager::Rpm) {
+        rebuild.warnings.push(format!(
+            "packages cannot be compared: {:?} in the snapshot, {:?} here",
+            old.manager, new.manager
+        ));
+        return;
+    }
+    let whole = |package: &&Package| package.status == PackageStatus::Installed;
+    let here: BTreeMap<Key<'_>, &Package> =
+        new.installed.iter().filter(whole).map(|one| (key(one), one)).collect();
+    let wanted: Vec<&Package> = old.installed.iter().filter(whole).collect();
+    let mut add = chain(rebuild, Stage::Packages);
+    let sources = sources(asked);
+    if !asked.has_files {
+        let kept = asked.captured.files.iter().filter(|kept| sources.contains(&&kept.source) && !kept.is_cut);
+        let write = |kept: &RawFile| {
+            let script = asked.script(WRITE, [kept.source.clone(), format!("{:o}", kept.mode & 0o666)]);
+            CommandLine { stdin: Stdin::Entry(format!("{DIRECTORY}/{}", kept.path)), ..script }
+        };
+        let commands: Vec<CommandLine> = kept.map(write).collect();
+        if !commands.is_empty() {
+            add("repositories", "restore repositories and their keys", commands.into());
+        }
+    } else if !sources.is_empty() {
+        let include = sources.into_iter().map(|path| glob(path)).collect();
+        let files = Operation::RestoreFiles { target: asked.root.to_owned(), include };
+        add("repositories", "restore repositories and their keys", files);
+    }
+    if let Some((title, commands)) = install(asked, &here, &wanted) {
+        add("install", &title, commands.into());
+    }
+    let marks: [Mark; 3] = [
+        ("manual", |one| one.is_manual == Some(true)),
+        ("auto", |one| one.is_manual == Some(false)),
+        ("hold", |one| one.is_held),
+    ];
+    for (mark, what) in marks.into_iter().filter(|_| old.manager == PackageManager::Dpkg) {
+        let names = marked(asked, &here, &wanted, what);
+        if !names.is_empty() {
+            let command = asked.inside(["apt-mark".to_owned(), mark.to_owned()].into_iter().chain(names));
+            add(&format!("mark-{mark}"), &format!("mark packages {mark}"), vec![command].into());
+        }
+    }
+    drop(add);
+    let known: BTreeSet<Key<'_>> = wanted.iter().map(|one| key(one)).collect();
+    let extra: Vec<&str> = here.keys().filter(|key| !known.contains(*key)).map(|(name, _)| *name).collect();
+    if !extra.is_empty() {
+        rebuild
+            .warnings
+            .push(format!("packages that are not in the snapshot stay installed: {}", folded(&extra)));
+    }
+    let changed: Vec<String> = wanted
+        .iter()
+        .filter_map(|one| Some((one, here.get(&key(one)).filter(|here| here.version != one.version)?)))
+        .map(|(one, here)| format!("{} {} (it had {})", one.name, here.version, one.version))
+        .collect();
+    if !changed.is_empty() {
+        let how = match old.manager {
+            PackageManager::Dpkg => {
+                "changed to the captured version, unless the installed one is newer and not held back"
+            }
+            _ => "left at the installed version",
+        };
+        rebuild.warnings.push(format!("packages of another version are {how}: {}", folded(&changed)));
+    }
+}
+
+/// Lists the packages by name, or just counts them if there are many.
+fn folded(packages: &[impl Borrow<str>]) -> String {
+    match packages.len() {
+        ..=NAMED_MAX => packages.join(", "),
+        count => format!("{count} packages, which `lifeboat system diff` lists"),
+    }
+}
+
+/// The package name to pass to apt or dnf. For dpkg it includes the architecture, because a bare name matches
+/// every architecture. The suffix is omitted for `all` packages, and for native packages if this machine's
+/// architecture differs.
+fn name(asked: &Converge<'_>, package: &Package) -> String {
+    let (old, new) = (&asked.captured.packages, &asked.here.packages);
+    let known = &package.architecture;
+    let is_native = old.architecture == new.architecture && !["", "all"].contains(&known.as_str());
+    let is_qualified = is_native || old.foreign_architectures.contains(known);
+    if old.manager == PackageManager::Dpkg && is_qualified {
+        format!("{}:{}", package.name, package.architecture)
+    } else {
+        package.name.clone()
+    }
+}
+
+/// The title and commands for installing missing packages and, with apt, correcting versions.
+fn install(
+    asked: &Converge<'_>,
+    here: &BTreeMap<Key<'_>, &Package>,
+    wanted: &[&Package],
+) -> Option<(String, Vec<CommandLine>)> {
+    let is_apt = asked.captured.packages.manager == PackageManager::Dpkg;
+    let (mut list, mut missing, mut changed) = (String::new(), 0, 0);
+    for package in wanted {
+        match here.get(&key(package)) {
+            None => missing += 1,
+            Some(here) if is_apt && here.version != package.version => changed += 1,
+            Some(_) => continue,
+        }
+        let held = if is_apt && package.is_held { " held" } else { "" };
+        list.push_str(&format!("{} {}{held}\n", name(asked, package), package.version));
+    }
+    if list.is_empty() {
+        return None;
+    }
+    let title = match (missing, changed) {
+        (missing, 0) => format!("install {missing} packages"),
+        (0, changed) => format!("bring {changed} packages to their captured versions"),
+        (missing, changed) => {
+            format!("install {missing} packages, and bring {changed} to their captured versions")
+        }
+    };
+    let mut commands = lists_renewed(asked);
+    let script = if is_apt { APT_INSTALL } else { DNF_INSTALL };
+    commands.push(CommandLine { stdin: Stdin::Text(list), ..asked.script(script, []) });
+    Some((title, commands))
+}
+
+/// Commands that add missing foreign architectures and update apt's package lists.
+fn lists_renewed(asked: &Converge<'_>) -> Vec<CommandLine> {
+    let (old, new) = (&asked.captured.packages, &asked.here.packages);
+    let lacking = old.foreign_architectures.iter().filter(|one| !new.foreign_architectures.contains(one));
+    let added = lacking.map(|architecture| asked.inside(["dpkg", "--add-architecture", architecture]));
+    let update = (old.manager == PackageManager::Dpkg).then(|| asked.inside(["apt-get", "update", "-q"]));
+    added.chain(update).collect()
+}
+
+/// The packages that have the mark in the capture, but not here.
+fn marked(
+    asked: &Converge<'_>,
+    here: &BTreeMap<Key<'_>, &Package>,
+    wanted: &[&Package],
+    what: fn(&Package) -> bool,
+) -> Vec<String> {
+    let has_it = |one: &Package| here.get(&key(one)).is_some_and(|here| what(here));
+    wanted.iter().filter(|one| what(one) && !has_it(one)).map(|one| name(asked, one)).collect()
+}
+
+/// The repository configuration files and their signing keys.
+fn sources<'a>(asked: &Converge<'a>) -> Vec<&'a String> {
+    let old = &asked.captured.packages;
+    let mut sources: Vec<&String> = old.repositories.iter().map(|repository| &repository.file).collect();
+    sources.extend(old.keys.iter().map(|key| &key.path));
+    sources.retain(|path| path.starts_with('/'));
+    sources.sort();
+    sources.dedup();
+    sources
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_packages_are_a_number() {
+        assert_eq!(folded(&["a", "b"]), "a, b");
+        assert!(folded(&["a"; 700]).starts_with("700 packages, "));
+    }
+}

@@ -1,0 +1,77 @@
+//! Reasons why a machine cannot be rebuilt as requested. All are detected before anything is changed.
+
+use engine::base::error_kind::ErrorKind;
+use engine::text::format::size;
+
+use crate::action::DiskIdentity;
+
+#[derive(Debug, thiserror::Error)]
+pub enum RebuildError {
+    #[error("the captured machine had no disk {identity}; it had {}", list(known))]
+    NoSuchDisk { identity: DiskIdentity, known: Vec<String> },
+    #[error(
+        "{identity} could be any of {}; name the disk by its serial number or WWN (lsblk -o NAME,SERIAL,WWN)",
+        list(matches)
+    )]
+    Ambiguous { identity: DiskIdentity, matches: Vec<String> },
+    #[error("{what} appears twice in the mapping of disks; each disk can replace only one")]
+    MappedTwice { what: String },
+    #[error(
+        "{target} is protected and is never written to; choose another disk, or unprotect it in the plan \
+         file"
+    )]
+    Protected { target: String },
+    #[error("the captured state does not describe the {what} ({why}), so they cannot be recreated")]
+    NotCaptured { what: &'static str, why: String },
+    #[error("{what} was on the disk {disk}, which no entry of the mapping replaces; add one for it")]
+    Unmapped { what: String, disk: String },
+    #[error(
+        "{target} is too small to replace {disk}: it has {}, and {} more are needed{hint}",
+        size(*size_bytes),
+        size(needed_bytes.saturating_sub(*size_bytes))
+    )]
+    TooSmall { target: String, disk: String, needed_bytes: u64, size_bytes: u64, hint: String },
+    #[error("the new disks are too small for the volume group {group}: {} more are needed", size(*missing_bytes))]
+    SmallGroup { group: String, missing_bytes: u64 },
+    #[error(
+        "{disk} still has a part of the volume group {group}, which cannot exist twice; disconnect that disk, or rebuild on it"
+    )]
+    Twin { disk: String, group: String },
+    #[error(
+        "{device} held {what}, which lifeboat cannot recreate; leave its disk out of the mapping, or create \
+         it by hand"
+    )]
+    Unknown { device: String, what: String },
+    #[error(
+        "/ is on {fs_type}, which lifeboat cannot recreate; install the system again, and then use `rescue --target /`"
+    )]
+    RootType { fs_type: String },
+    #[error(
+        "the volume {volume} is of the type {segment_type}, which can be recreated only from LVM's own \
+         backup of its group, on disks that are not smaller"
+    )]
+    Volume { volume: String, segment_type: String },
+    #[error("the captured state has an invalid {what}, {name:?}; the snapshot may have been tampered with")]
+    Hostile { what: &'static str, name: String },
+}
+
+impl RebuildError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            RebuildError::NoSuchDisk { .. }
+            | RebuildError::Ambiguous { .. }
+            | RebuildError::MappedTwice { .. }
+            | RebuildError::Protected { .. }
+            | RebuildError::Unmapped { .. } => ErrorKind::Usage,
+            RebuildError::Hostile { .. } => ErrorKind::Damage,
+            _ => ErrorKind::Failed,
+        }
+    }
+}
+
+fn list(names: &[String]) -> String {
+    match names {
+        [] => "none at all".to_owned(),
+        names => names.join("; "),
+    }
+}

@@ -1,0 +1,75 @@
+//! What a rebuild knows of the new machine, and what it says about the differences from the old one.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use crate::rebuild::survivors::Signature;
+
+/// The machine that runs a rebuild. Images start on another, so for them only its tools are known.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Present {
+    /// The node of each disk that is overwritten, by its name in the plan.
+    pub nodes: BTreeMap<String, String>,
+    pub cards: Vec<Card>,
+    /// What the disks hold that are not overwritten.
+    pub contents: Vec<Signature>,
+    /// What the others hold.
+    pub overwritten: Vec<Signature>,
+    pub has_secure_boot: bool,
+    /// What `mkfs` says about its features, by the type of file system.
+    pub mkfs_help: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Card {
+    pub name: String,
+    pub mac: String,
+    pub driver: Option<String>,
+    /// Unknown while the card is switched off.
+    pub has_link: Option<bool>,
+    /// The networks on which the rescue system uses it.
+    pub subnets: Vec<String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Comparison {
+    pub rows: Vec<Change>,
+    /// The mount points of the file systems that have survived. Nothing is restored to them.
+    pub kept: Vec<String>,
+    /// The mount points of those that are made.
+    pub rebuilt: Vec<String>,
+    /// The keys of the old disks whose file systems have all survived.
+    pub kept_disks: Vec<String>,
+    /// The old nodes of the devices that have survived.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept_nodes: Vec<String>,
+    /// What keeps the rebuilt machine from working as the old one did.
+    pub lacks: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Change {
+    pub part: String,
+    pub old: String,
+    pub new: String,
+}
+
+impl Comparison {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Whether `path` is on a file system that has survived.
+    pub fn keeps(&self, path: impl AsRef<Path>) -> bool {
+        let depth = |points: &[String]| {
+            points.iter().filter(|point| path.as_ref().starts_with(point)).map(String::len).max()
+        };
+        depth(&self.kept) > depth(&self.rebuilt)
+    }
+
+    pub(super) fn add(&mut self, part: &str, old: String, new: String) {
+        self.rows.push(Change { part: part.into(), old, new });
+    }
+}

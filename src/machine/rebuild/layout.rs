@@ -1,0 +1,224 @@
+//! Places partitions on a disk of another size.
+//!
+//! On a larger disk one partition grows: the one that holds `/`, or else the largest suitable one. On a smaller disk,
+//! `sizes` says what each gives up. The partitions after them move by whole MiB, so that they stay aligned.
+
+use crate::action::Place;
+use crate::model::storage::content::{Content, PartitionTable};
+use crate::model::storage::{Device, DeviceKind, Partition};
+use crate::parse::sfdisk;
+use crate::rebuild::error::RebuildError;
+use crate::rebuild::request::{Mapped, Room};
+use crate::rebuild::sizes::{self, cuts, data_members};
+use crate::rebuild::stack::{Placed, Stack};
+
+/// Partitions are moved and resized by multiples of this value.
+const ALIGN_BYTES: u64 = 1 << 20;
+/// The size of a GPT's entry array, which has a backup copy at the end of the disk.
+const GPT_ENTRIES_BYTES: u64 = 16 << 10;
+/// Maximum number of sectors that a DOS table can address.
+const DOS_SECTORS: u64 = 1 << 32;
+const FIRST_LOGICAL: u32 = 5;
+
+impl Stack<'_> {
+    /// Places the partitions, and computes the new size of every device.
+    pub fn measure(&mut self) -> Result<(), RebuildError> {
+        for device in &self.storage().devices {
+            if !self.is_rebuilt(&device.key) {
+                continue;
+            }
+            let size = match &device.kind {
+                DeviceKind::Partition(_) => {
+                    self.places.get(device.key.as_str()).map(|place| place.size_bytes)
+                }
+                DeviceKind::Volume(volume) => {
+                    let group = self.storage().volume_groups.iter().find(|group| group.name == volume.group);
+                    group.map(|group| sizes::of_volume(self, device, group)).transpose()?
+                }
+                _ => self.mapping.get(device.key.as_str()).map(|mapped| mapped.to.size_bytes),
+            };
+            let size = size.unwrap_or_else(|| self.size_above(device));
+            self.sizes.insert(&device.key, size);
+            match &device.content {
+                Some(Content::PartitionTable(table)) => {
+                    let placed = place(self, device, table)?;
+                    self.places.extend(placed);
+                }
+                _ => self.check_whole_disk(device)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that the contents of an unpartitioned disk fit on its target.
+    fn check_whole_disk(&self, device: &Device) -> Result<(), RebuildError> {
+        let Some(mapped) = self.mapping.get(device.key.as_str()) else { return Ok(()) };
+        match cuts(self, &[device], device.size_bytes.saturating_sub(mapped.to.size_bytes), 1) {
+            Err(missing) if device.content.is_some() => {
+                Err(too_small(mapped, device, mapped.to.size_bytes + missing, ""))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The new size of a device, derived from the change in size of its parents.
+    fn size_above(&self, device: &Device) -> u64 {
+        let changes = device.parents.iter().filter(|key| self.is_rebuilt(key)).filter_map(|key| {
+            let parent = self.storage().device(key)?;
+            Some(self.size(key) as i128 - parent.size_bytes as i128)
+        });
+        let change = match &device.kind {
+            DeviceKind::Opened(_) => changes.min().unwrap_or(0),
+            DeviceKind::Raid(raid) => {
+                changes.min().unwrap_or(0) * i128::from(data_members(&raid.level, raid.devices))
+            }
+            _ => 0,
+        };
+        u64::try_from(device.size_bytes as i128 + change).unwrap_or(0)
+    }
+}
+
+/// The partitions of `disk`, by key, with their positions on its target.
+fn place<'a>(
+    stack: &Stack<'a>,
+    disk: &'a Device,
+    table: &PartitionTable,
+) -> Result<Vec<(&'a str, Placed)>, RebuildError> {
+    let Some(mapped) = stack.mapping.get(disk.key.as_str()) else { return Ok(Vec::new()) };
+    let children: Vec<(&Device, &Partition)> = partitions(stack, disk).collect();
+    let end = end_of(table, mapped);
+    let old = |(device, part): &(&Device, &Partition)| Placed {
+        start_bytes: part.start_bytes,
+        size_bytes: if part.is_extended { extended_bytes(table, part, &children) } else { device.size_bytes },
+    };
+    let used = children.iter().map(|child| old(child).end_bytes()).max().unwrap_or(0);
+    let flexible = flexible(stack, &children);
+    // Round down, so that growth never exceeds the free space and shrinking always covers the shortfall.
+    let room = (i128::from(end) - i128::from(used)).div_euclid(i128::from(ALIGN_BYTES));
+    let room = room * i128::from(ALIGN_BYTES);
+    let changes: Vec<i128> = if room < 0 {
+        let devices: Vec<&Device> = children.iter().map(|(device, _)| *device).collect();
+        let refuse = |missing: u64| {
+            let (missing, hint) = match (stack.options.room, flexible) {
+                (_, None) => (used - end, ""),
+                (Room::Fit, _) => (missing, ", even with its file systems made smaller"),
+                _ => (used - end, "; or let a file system become smaller: room = \"fit\""),
+            };
+            too_small(mapped, disk, mapped.to.size_bytes.saturating_add(missing), hint)
+        };
+        cuts(stack, &devices, used - end, ALIGN_BYTES)
+            .map_err(refuse)?
+            .into_iter()
+            .map(|cut| -i128::from(cut))
+            .collect()
+    } else {
+        let growing = flexible.filter(|_| stack.options.room != Room::Keep).map(|(_, part)| part.number);
+        children.iter().map(|(_, part)| if Some(part.number) == growing { room } else { 0 }).collect()
+    };
+    let changes: Vec<(Placed, i128)> = children.iter().map(old).zip(changes).collect();
+    let new = |child: &(&'a Device, &'a Partition)| {
+        (child.0.key.as_str(), on_sectors(shifted(old(child), &changes), child.1, table, mapped))
+    };
+    Ok(children.iter().map(new).collect())
+}
+
+/// The size of an extended partition. Its device does not tell: the kernel shows only the first sectors.
+fn extended_bytes(table: &PartitionTable, extended: &Partition, all: &[(&Device, &Partition)]) -> u64 {
+    let dumped = table.dump.as_deref().and_then(|dump| sfdisk::parse(dump, table.sector_bytes));
+    let dumped =
+        dumped.into_iter().flat_map(|(_, all)| all).filter(|one| one.partition.number == extended.number);
+    let inside =
+        all.iter().filter(|(_, part)| part.number >= FIRST_LOGICAL || part.number == extended.number);
+    let reached = inside.map(|(device, part)| {
+        part.start_bytes.saturating_add(device.size_bytes).saturating_sub(extended.start_bytes)
+    });
+    dumped.map(|one| one.size_bytes).chain(reached).max().unwrap_or(0)
+}
+
+/// The partitions of `disk` in the order of their numbers.
+pub(super) fn partitions<'a>(
+    stack: &Stack<'a>,
+    disk: &'a Device,
+) -> impl Iterator<Item = (&'a Device, &'a Partition)> {
+    let mut found: Vec<_> = stack
+        .storage()
+        .children(&disk.key)
+        .filter_map(|device| match &device.kind {
+            DeviceKind::Partition(part) => Some((device, part)),
+            _ => None,
+        })
+        .collect();
+    found.sort_by_key(|(_, part)| part.number);
+    found.into_iter()
+}
+
+fn end_of(table: &PartitionTable, mapped: &Mapped) -> u64 {
+    let sector = u64::from(mapped.sector_bytes.max(512));
+    let size = mapped.to.size_bytes / sector * sector;
+    match table.label.as_str() {
+        "gpt" => {
+            let entries = table.length.map_or(GPT_ENTRIES_BYTES, |length| u64::from(length) * 128);
+            size.saturating_sub(sector + entries.max(GPT_ENTRIES_BYTES).next_multiple_of(sector))
+        }
+        _ => size.min(DOS_SECTORS * sector),
+    }
+}
+
+/// The partition that takes the additional space of a larger disk.
+fn flexible<'a>(
+    stack: &Stack<'a>,
+    children: &[(&'a Device, &'a Partition)],
+) -> Option<(&'a Device, &'a Partition)> {
+    let can = children.iter().filter(|(device, part)| {
+        !part.is_extended
+            && match &device.content {
+                Some(Content::FileSystem(fs)) => fs.fs_type != "vfat",
+                Some(Content::Luks(_) | Content::PhysicalVolume(_) | Content::RaidMember { .. }) => true,
+                _ => false,
+            }
+    });
+    can.max_by_key(|(device, _)| (stack.carries_root(&device.key), device.size_bytes)).copied()
+}
+
+/// The position of a partition, after each of the old ones has changed its size. An extended one changes with those in it.
+fn shifted(old: Placed, changes: &[(Placed, i128)]) -> Placed {
+    let moved = |bytes: u64| {
+        let change: i128 =
+            changes.iter().filter(|(other, _)| other.end_bytes() <= bytes).map(|(_, change)| change).sum();
+        u64::try_from(i128::from(bytes) + change).unwrap_or(0)
+    };
+    let start_bytes = moved(old.start_bytes);
+    Placed { start_bytes, size_bytes: moved(old.end_bytes()).saturating_sub(start_bytes) }
+}
+
+/// The first sector that a GPT leaves to partitions.
+pub(super) fn first_usable(sector_bytes: u64) -> u64 {
+    2 + GPT_ENTRIES_BYTES.div_ceil(sector_bytes)
+}
+
+/// Trims a partition to the larger sectors of its new disk. An extended one begins earlier: its first sector has a table.
+fn on_sectors(place: Placed, part: &Partition, table: &PartitionTable, mapped: &Mapped) -> Placed {
+    let sector = u64::from(mapped.sector_bytes);
+    if sector <= u64::from(table.sector_bytes.max(512)) {
+        return place;
+    }
+    let start =
+        if part.is_extended { place.start_bytes / sector } else { place.start_bytes.div_ceil(sector) };
+    let start_bytes = start.max(first_usable(sector)).saturating_mul(sector);
+    Placed { start_bytes, size_bytes: (place.end_bytes() / sector * sector).saturating_sub(start_bytes) }
+}
+
+fn too_small(mapped: &Mapped, disk: &Device, needed_bytes: u64, hint: &str) -> RebuildError {
+    let resize = match mapped.to.place {
+        // Sizes in plan files use binary units: `G` means GiB.
+        Place::Image { .. } => format!("; set `size = \"{}G\"` for it", needed_bytes.div_ceil(1 << 30)),
+        Place::Device(_) => String::new(),
+    };
+    RebuildError::TooSmall {
+        target: mapped.to.place.to_string(),
+        disk: disk.name.clone(),
+        needed_bytes,
+        size_bytes: mapped.to.size_bytes,
+        hint: format!("{hint}{resize}"),
+    }
+}

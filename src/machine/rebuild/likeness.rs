@@ -1,0 +1,96 @@
+//! Compares a capture of the new disks with that of the old ones: a tool may have made something else than it was told to.
+
+use serde::{Deserialize, Serialize};
+
+use crate::model::storage::content::Content;
+use crate::model::storage::{Device, DeviceKind};
+use crate::rebuild::features::is_chosen;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Likeness {
+    pub devices: Vec<Expected>,
+    /// The names by which fstab and crypttab may know the devices that have survived.
+    pub survivors: Vec<String>,
+    /// The serial numbers and hardware addresses that the new machine does not have.
+    pub old_names: Vec<String>,
+    /// The drivers and slots of the cards that are gone. Settings that choose a card by those will not find the new one.
+    pub old_cards: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Expected {
+    pub title: String,
+    /// Its node during the rebuild; it may name a target disk.
+    pub node: String,
+    /// What the old one was, and the new one must be too.
+    facts: Vec<String>,
+    /// The old kernel may know no others. Empty if they were not captured.
+    features: Vec<String>,
+}
+
+fn facts(device: &Device) -> Vec<String> {
+    let kind = match &device.kind {
+        DeviceKind::Raid(raid) => Some(format!("the level {} with {} members", raid.level, raid.devices)),
+        DeviceKind::Volume(volume) if !device.is_snapshot() => {
+            Some(format!("the type {}", volume.segment_type))
+        }
+        _ => None,
+    };
+    let (content, label) = match &device.content {
+        Some(Content::FileSystem(fs)) => {
+            (Some(format!("a file system of the type {}", fs.fs_type)), fs.label.as_ref())
+        }
+        Some(Content::Swap(swap)) => (Some("swap".into()), swap.label.as_ref()),
+        _ => (None, None),
+    };
+    let uuid = device.uuid().filter(|uuid| !uuid.is_empty()).map(|uuid| format!("the UUID {uuid}"));
+    [kind, content, uuid, label.map(|label| format!("the label {label}"))].into_iter().flatten().collect()
+}
+
+fn features(device: &Device) -> &[String] {
+    match &device.content {
+        Some(Content::FileSystem(fs)) => &fs.features,
+        _ => &[],
+    }
+}
+
+impl Likeness {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+impl Expected {
+    /// `None` if nothing is known of the `old` device.
+    pub(super) fn like(old: &Device, title: &str, node: String) -> Option<Self> {
+        let expected =
+            Self { title: title.to_owned(), node, facts: facts(old), features: features(old).to_vec() };
+        Some(expected).filter(|expected| !expected.facts.is_empty())
+    }
+
+    /// How the device that was `made` differs.
+    pub fn differences(&self, made: Option<&Device>) -> Vec<String> {
+        let title = &self.title;
+        let Some(made) = made else {
+            return vec![format!("{title} is not among the devices that lsblk lists")];
+        };
+        let has = facts(made);
+        let lost = self
+            .facts
+            .iter()
+            .filter(|fact| !has.contains(fact))
+            .map(|fact| format!("{title} no longer has {fact}"));
+        let is_new = |feature: &&String| {
+            !self.features.is_empty() && !self.features.contains(feature) && is_chosen(feature)
+        };
+        let gained = features(made).iter().filter(is_new);
+        lost.chain(
+            gained.map(|name| {
+                format!("{title} has gained the feature {name}, which its own kernel may not know")
+            }),
+        )
+        .collect()
+    }
+}

@@ -1,0 +1,212 @@
+//! LVM: a volume group with its physical and logical volumes.
+//!
+//! If LVM's own backup of the group was captured and no physical volume has shrunk, that backup is restored
+//! and everything keeps its UUID. Otherwise the group is created volume by volume. Groups with pools or
+//! snapshots are always created that way, because the backup lacks their metadata.
+
+use std::cmp::Reverse;
+
+use crate::action::{Action, Check, CommandLine};
+use crate::model::storage::content::{Content, PhysicalVolume, VolumeGroup};
+use crate::model::storage::{Device, LogicalVolume};
+use crate::rebuild::actions::{activation, made, ours};
+use crate::rebuild::error::RebuildError;
+use crate::rebuild::sizes::{data_members, gain_bytes};
+use crate::rebuild::stack::Stack;
+use crate::script;
+
+/// Internal volume types, which LVM creates as part of other volumes.
+const INNER: &[&str] = &["cache-pool", "error"];
+
+/// Tests that group `$0` is on exactly the listed devices: the running machine may use the same name.
+const ON_TARGETS: &str = script!("lvm/on_targets.sh").trim_ascii();
+
+pub(super) fn group(stack: &Stack<'_>, name: &str) -> Result<Vec<Action>, RebuildError> {
+    let Some(group) = stack.storage().volume_groups.iter().find(|group| group.name == name) else {
+        return Err(RebuildError::NotCaptured { what: "volume groups", why: format!("{name} is missing") });
+    };
+    let physical: Vec<(&Device, &PhysicalVolume)> = group
+        .devices
+        .iter()
+        .filter_map(|key| stack.storage().device(key))
+        .filter_map(|device| match &device.content {
+            Some(Content::PhysicalVolume(volume)) => Some((device, volume)),
+            _ => None,
+        })
+        .collect();
+    let Some((first, _)) = physical.first() else {
+        let why = format!("the group {name} has no physical volumes");
+        return Err(RebuildError::NotCaptured { what: "volume groups", why });
+    };
+    let volumes = stack.volumes(name);
+    let plain =
+        volumes.iter().all(|(_, volume)| !volume.segment_type.starts_with("thin") && volume.pool.is_none());
+    let has_snapshots = stack.storage().children(&first.key).any(Device::is_snapshot);
+    let holds = physical.iter().all(|(device, _)| stack.size(&device.key) >= device.size_bytes);
+    let mut commands = match group.backup.as_deref().filter(|_| plain && holds && !has_snapshots) {
+        Some(backup) => restored(stack, name, backup, &physical),
+        None => recreated(stack, group, &physical, &volumes)?,
+    };
+    commands.extend(grown(stack, group, &physical, &volumes));
+    let on: Vec<String> = physical.iter().map(|(device, _)| stack.node(device)).collect();
+    let own: Vec<&str> = std::iter::once(name).chain(on.iter().map(String::as_str)).collect();
+    let elsewhere = "{ echo \"the volume group $0 is not on the target disks alone\" >&2; exit 1; }";
+    let known = ours(&format!("{ON_TARGETS} || {elsewhere}"), "", &own);
+    let (id, title) = (format!("volumes:{name}"), format!("make the volume group {name}"));
+    let create = Action {
+        // No check: an interruption may leave volumes missing, so the action must be repeated.
+        check: None,
+        needs: physical.iter().map(|(device, _)| stack.ready(&device.key)).collect(),
+        destroys: physical.iter().flat_map(|(device, _)| stack.targets(&device.key)).collect(),
+        ..made(stack, first, id, title, commands)
+    };
+    let nodes: Vec<String> = volumes
+        .iter()
+        .filter(|(device, _)| !device.is_thin_pool())
+        .map(|(device, _)| stack.node(device))
+        .collect();
+    let all_there = "printenv VOLUMES | while read -r at; do test -b \"$at\" || exit 1; done";
+    let check = ours(&format!("{all_there} && {ON_TARGETS}"), "", &own);
+    let check = check.variable("VOLUMES", &nodes.join("\n"));
+    let (id, title) = (format!("activate:{name}"), format!("bring up the volume group {name}"));
+    let commands = vec![known, CommandLine::new(["vgchange", "--activate", "y", name])];
+    let activate = Action {
+        check: Some(Check::Succeeds(check)),
+        release: vec![ours(ON_TARGETS, "vgchange --activate n \"$0\"", &own)],
+        ..activation(id, title, &create, commands)
+    };
+    Ok(vec![create, activate])
+}
+
+/// Removes the leftovers of an interrupted attempt, so that a retry starts from scratch.
+fn cleared(stack: &Stack<'_>, name: &str, physical: &[(&Device, &PhysicalVolume)]) -> Vec<CommandLine> {
+    // A group of that name that is not on the targets belongs to the current machine, and is left alone.
+    let gone = script!("lvm/deactivate.sh");
+    let mut commands = Vec::new();
+    for (device, _) in physical {
+        commands.push(CommandLine::new(["sh", "-c", gone, name, &stack.node(device)]));
+    }
+    for (device, _) in physical {
+        commands.push(CommandLine::new(["wipefs", "--quiet", "--all", "--force", &stack.node(device)]));
+    }
+    commands
+}
+
+fn restored(
+    stack: &Stack<'_>,
+    name: &str,
+    backup: &str,
+    physical: &[(&Device, &PhysicalVolume)],
+) -> Vec<CommandLine> {
+    let file = format!("/run/lifeboat-lvm-{name}");
+    let mut commands = cleared(stack, name, physical);
+    commands.push(CommandLine::new(["sh", "-c", "umask 077 && cat > \"$0\"", &file]).reads(backup));
+    for (device, volume) in physical {
+        let (uuid, node) = (format!("--uuid={}", volume.uuid), stack.node(device));
+        let restore = format!("--restorefile={file}");
+        commands.push(CommandLine::new(["pvcreate", "--yes", "--force", "--force", &uuid, &restore, &node]));
+    }
+    commands.push(CommandLine::new(["vgcfgrestore", "--force", "--file", &file, name]));
+    commands.push(CommandLine::new(["rm", "-f", &file]));
+    commands.push(CommandLine::new(["vgchange", "--activate", "y", name]));
+    commands
+}
+
+fn recreated(
+    stack: &Stack<'_>,
+    group: &VolumeGroup,
+    physical: &[(&Device, &PhysicalVolume)],
+    volumes: &[(&Device, &LogicalVolume)],
+) -> Result<Vec<CommandLine>, RebuildError> {
+    let mut commands = cleared(stack, &group.name, physical);
+    for (device, volume) in physical {
+        let (uuid, node) = (format!("--uuid={}", volume.uuid), stack.node(device));
+        commands.push(CommandLine::new([
+            "pvcreate",
+            "--yes",
+            "--force",
+            "--force",
+            &uuid,
+            "--norestorefile",
+            &node,
+        ]));
+    }
+    let extent = format!("{}b", group.extent_bytes);
+    let mut argv: Vec<String> = ["vgcreate", "--physicalextentsize", &extent].map(Into::into).to_vec();
+    argv.extend(group.tags.iter().map(|tag| format!("--addtag={tag}")));
+    argv.push(group.name.clone());
+    argv.extend(physical.iter().map(|(device, _)| stack.node(device)));
+    commands.push(CommandLine::new(argv));
+    // Stripes and mirrors need their room on each disk, and thin volumes their pool.
+    let mut volumes = volumes.to_vec();
+    volumes.sort_by_key(|(device, volume)| (Reverse(volume.stripes.max(1)), !device.is_thin_pool()));
+    for (device, volume) in volumes {
+        if INNER.contains(&volume.segment_type.as_str()) {
+            continue;
+        }
+        commands.push(create_volume(volume, stack.size(&device.key))?);
+    }
+    Ok(commands)
+}
+
+fn create_volume(volume: &LogicalVolume, size_bytes: u64) -> Result<CommandLine, RebuildError> {
+    let size = format!("{size_bytes}b");
+    let mut argv: Vec<String> = ["lvcreate", "--yes"].map(Into::into).to_vec();
+    // lvcreate refuses this for thin volumes, which are empty anyway.
+    if !volume.segment_type.starts_with("thin") {
+        argv.extend(["--wipesignatures", "y"].map(Into::into));
+    }
+    argv.extend(["--name".to_owned(), volume.name.clone()]);
+    argv.extend(volume.tags.iter().map(|tag| format!("--addtag={tag}")));
+    let mut more = |words: &[&str]| argv.extend(words.iter().map(|word| (*word).to_owned()));
+    match (volume.segment_type.as_str(), &volume.pool) {
+        ("linear", _) => more(&["--size", &size]),
+        (kind, _) if kind == "striped" || kind.starts_with("raid") && kind != "raid1" => {
+            // lvs counts those with parity or copies too.
+            let stripes = data_members(kind.split('_').next().unwrap_or(kind), volume.stripes);
+            more(&["--size", &size, "--type", kind, "--stripes", &stripes.to_string()]);
+            if volume.stripe_bytes > 0 {
+                more(&["--stripesize", &format!("{}b", volume.stripe_bytes)]);
+            }
+        }
+        ("raid1", _) => {
+            let mirrors = volume.stripes.saturating_sub(1).max(1).to_string();
+            more(&["--size", &size, "--type", "raid1", "--mirrors", &mirrors]);
+        }
+        ("thin-pool", _) => {
+            more(&["--size", &size, "--type", "thin-pool"]);
+            if let Some(bytes) = volume.metadata_bytes {
+                more(&["--poolmetadatasize", &format!("{bytes}b")]);
+            }
+        }
+        ("thin", Some(pool)) => more(&["--virtualsize", &size, "--thinpool", pool]),
+        (segment_type, _) => {
+            return Err(RebuildError::Volume {
+                volume: format!("{}/{}", volume.group, volume.name),
+                segment_type: segment_type.to_owned(),
+            });
+        }
+    }
+    argv.push(volume.group.clone());
+    Ok(CommandLine::new(argv))
+}
+
+/// Gives any added space to the volume with `/`, or else the largest. Previously free space stays free.
+fn grown(
+    stack: &Stack<'_>,
+    group: &VolumeGroup,
+    physical: &[(&Device, &PhysicalVolume)],
+    volumes: &[(&Device, &LogicalVolume)],
+) -> Vec<CommandLine> {
+    let gain = gain_bytes(stack, group);
+    let can = volumes.iter().filter(|(_, volume)| volume.segment_type == "linear" && volume.origin.is_none());
+    let chosen = can.max_by_key(|(device, _)| (stack.carries_root(&device.key), device.size_bytes));
+    let Some((_, volume)) = chosen.filter(|_| gain > 0) else { return Vec::new() };
+    let mut commands: Vec<CommandLine> =
+        physical.iter().map(|(device, _)| CommandLine::new(["pvresize", &stack.node(device)])).collect();
+    let (size, name) = (format!("+{gain}b"), format!("{}/{}", volume.group, volume.name));
+    // Fall back to all free space: larger metadata may leave the group one extent short.
+    let extend = "lvextend --size \"$0\" \"$1\" || lvextend --extents +100%FREE \"$1\"";
+    commands.push(CommandLine::new(["sh", "-c", extend, &size, &name]));
+    commands
+}

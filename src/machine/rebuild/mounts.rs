@@ -1,0 +1,175 @@
+//! Mounts the new file systems as the machine had them, so that each file is restored to the one that it came from.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use crate::action::{Action, Check, CommandLine, Stage};
+use crate::model::storage::content::{Content, FileSystem};
+use crate::model::storage::mounts::Mount;
+use crate::model::storage::{Device, Storage};
+use crate::rebuild::actions::{bound, ours};
+use crate::rebuild::mkfs::words;
+use crate::rebuild::request::{Bind, Rebuild};
+use crate::rebuild::stack::Stack;
+use crate::script;
+
+/// Whether `mount` shows a whole file system or subvolume.
+fn is_whole(storage: &Storage, mount: &Mount) -> bool {
+    let is_subvolume = match mount.device.as_ref().and_then(|key| storage.device(key)?.content.as_ref()) {
+        Some(Content::FileSystem(fs)) if !fs.subvolumes.is_empty() => {
+            fs.subvolumes.iter().any(|one| one.path.trim_matches('/') == mount.fs_root.trim_matches('/'))
+        }
+        _ => mount.fs_type == "btrfs",
+    };
+    mount.fs_root == "/" || is_subvolume
+}
+
+/// The file system that belongs at each mount point: its device's key, and its subvolume.
+fn wanted(storage: &Storage) -> BTreeMap<&str, (&str, Option<String>)> {
+    let mut wanted: BTreeMap<&str, (&str, Option<String>)> = BTreeMap::new();
+    let has =
+        |options: &[String], names: &[&str]| options.iter().any(|option| names.contains(&option.as_str()));
+    let is_bound = |target: &str| {
+        storage.fstab.iter().any(|entry| entry.target == target && has(&entry.options, &["bind", "rbind"]))
+    };
+    // Combine the captured mounts with fstab, skipping repeated mounts of a file system.
+    for mount in storage.mounts.iter().filter(|mount| is_whole(storage, mount) && !is_bound(&mount.target)) {
+        if let Some(key) = &mount.device {
+            let again = wanted.values().any(|(other, _)| other == key) && mount.fs_type != "btrfs";
+            let subvolume = Some(mount.fs_root.clone()).filter(|root| root != "/");
+            if !again {
+                wanted.insert(&mount.target, (key, subvolume));
+            }
+        }
+    }
+    for entry in storage.fstab.iter().filter(|entry| !has(&entry.options, &["bind", "rbind", "noauto"])) {
+        if let Some(key) = entry.device.as_deref().filter(|_| entry.target.starts_with('/')) {
+            let subvolume = entry.options.iter().find_map(|option| option.strip_prefix("subvol="));
+            let known = wanted.get(entry.target.as_str()).and_then(|(_, subvolume)| subvolume.clone());
+            wanted.insert(&entry.target, (key, subvolume.map(str::to_owned).or(known)));
+        }
+    }
+    wanted
+}
+
+/// The bind mounts of the captured machine, of files too.
+pub fn binds(storage: &Storage) -> Vec<Bind> {
+    let wanted = wanted(storage);
+    let is_first = |mount: &&Mount| wanted.contains_key(mount.target.as_str());
+    let bind = |mount: &Mount| {
+        let whole = storage
+            .mounts
+            .iter()
+            .filter(is_first)
+            .filter(|one| one.shows(mount))
+            .max_by_key(|one| one.fs_root.len())?;
+        let source =
+            Path::new(&whole.target).join(Path::new(&mount.fs_root).strip_prefix(&whole.fs_root).ok()?);
+        let is_apart = !source.starts_with(&mount.target) && !Path::new(&mount.target).starts_with(&source);
+        // The kernel marks a source that was deleted.
+        let is_sound = !mount.fs_root.contains("//") && mount.fs_root.split('/').all(|name| name != "..");
+        let source = source.to_str()?.trim_end_matches('/').to_owned();
+        (is_apart && is_sound).then(|| Bind { source, target: mount.target.clone() })
+    };
+    let all = storage.mounts.iter().filter(|mount| !is_first(mount)).filter_map(bind);
+    BTreeMap::from_iter(all.map(|bind| (bind.target.clone(), bind))).into_values().collect()
+}
+
+/// Mounts in the right order: `/` before `/boot` before `/boot/efi`.
+pub(super) fn plan(stack: &Stack<'_>, made: &BTreeMap<&str, String>, rebuild: &mut Rebuild) {
+    let storage = stack.storage();
+    let mut above: Vec<(&str, String)> = Vec::new();
+    // Sorting by path puts each mount point after its parent.
+    for (target, (key, subvolume)) in wanted(storage) {
+        rebuild.hardware.kept.extend(stack.has_survived(key).then(|| target.to_owned()));
+        let Some(device) = storage.device(key).filter(|_| stack.is_rebuilt(key)) else { continue };
+        let Some(Content::FileSystem(fs)) = &device.content else { continue };
+        let mut action = mount(stack, device, fs, target, subvolume.as_deref());
+        let maker = made.get(key).cloned().or_else(|| {
+            stack
+                .storage()
+                .members(&device.key)
+                .into_iter()
+                .find_map(|device| made.get(device.key.as_str()).cloned())
+        });
+        action.needs.extend(maker);
+        let holder = above.iter().rev().find(|(holder, _)| is_in(target, holder));
+        action.needs.extend(holder.map(|(_, id)| id.clone()));
+        above.push((target, action.id.clone()));
+        rebuild.mounts.push(action.id.clone());
+        rebuild.points.push(target.to_owned());
+        rebuild.actions.push(action);
+    }
+    for Bind { source, target } in &stack.options.binds {
+        let is_kept = |mount: &Mount| {
+            mount.target == *target && mount.device.as_ref().is_some_and(|key| stack.has_survived(key))
+        };
+        if storage.mounts.iter().any(is_kept) {
+            rebuild.hardware.kept.push(target.clone());
+        } else if !rebuild.points.iter().any(|point| is_in(point, target)) {
+            let [from, to] = [source, target].map(|path| format!("{}{path}", stack.root));
+            let commands = vec![
+                CommandLine::new(["mkdir", "-p", &from, &to]),
+                CommandLine::new(["mount", "--bind", &from, &to]),
+            ];
+            let action = Action::new(
+                format!("mount:{target}"),
+                format!("bind {source} to {target}"),
+                Stage::FileSystems,
+                commands,
+            );
+            rebuild.actions.push(Action { needs: rebuild.mounts.clone(), ..bound(action, &from, &to) });
+            rebuild.mounts.push(format!("mount:{target}"));
+        }
+    }
+    rebuild.hardware.rebuilt.clone_from(&rebuild.points);
+}
+
+/// Whether a mount's `option` makes btrfs compress what is written.
+pub fn is_compression(option: &str) -> bool {
+    ["compress=", "compress-force="].iter().any(|start| option.starts_with(start)) && !option.contains(',')
+}
+
+fn is_in(target: &str, holder: &str) -> bool {
+    holder == "/" || target.strip_prefix(holder).is_some_and(|rest| rest.starts_with('/'))
+}
+
+/// Tests whether the device mounted at `$0` is one of the arguments, rather than an unrelated device.
+const MOUNTED: &str = script!("file_systems/mounted.sh").trim_ascii();
+
+fn mount(
+    stack: &Stack<'_>,
+    device: &Device,
+    fs: &FileSystem,
+    target: &str,
+    subvolume: Option<&str>,
+) -> Action {
+    let place = format!("{}{}", stack.root.trim_end_matches('/'), target.trim_end_matches('/'));
+    let mut argv = words(&["mount", "-t", &fs.fs_type]);
+    if let Some(subvolume) = subvolume {
+        argv.extend(words(&["-o", &format!("subvol={subvolume}")]));
+    }
+    // Without it, the files may not fit where they did.
+    let had =
+        stack.storage().mounts.iter().filter(|mount| mount.target == target).flat_map(|mount| &mount.options);
+    had.filter(|option| is_compression(option)).for_each(|option| argv.extend(words(&["-o", option])));
+    if fs.fs_type == "xfs" {
+        // The original, which has the same UUID, may be mounted here.
+        argv.extend(words(&["-o", "nouuid"]));
+    }
+    argv.extend([stack.node(device), place.clone()]);
+    // A file system on several devices can be mounted from any of them.
+    let mut from = vec![stack.node(device)];
+    if fs.fs_type == "btrfs" {
+        from.extend(stack.storage().members(&device.key).into_iter().map(|device| stack.node(device)));
+    }
+    let own: Vec<&str> = std::iter::once(&place).chain(&from).map(String::as_str).collect();
+    let commands = vec![CommandLine::new(["mkdir", "-p", &place]), CommandLine::new(argv)];
+    Action {
+        check: Some(Check::Succeeds(ours(MOUNTED, "", &own))),
+        volatile: true,
+        release: vec![ours(MOUNTED, "umount \"$0\"", &own)],
+        needs: vec![stack.ready(&device.key)],
+        ..Action::new(format!("mount:{target}"), format!("mount {target}"), Stage::FileSystems, commands)
+    }
+}

@@ -1,0 +1,141 @@
+//! Attaches the target disks, and writes their partition tables.
+
+use std::fmt::Write as _;
+
+use crate::action::{Action, CommandLine, Operation, Stage, disk};
+use crate::model::storage::Device;
+use crate::model::storage::content::{Content, PartitionTable};
+use crate::parse::sfdisk::unescape;
+use crate::rebuild::error::RebuildError;
+use crate::rebuild::layout::{first_usable, partitions};
+use crate::rebuild::request::{Mapped, Rebuild};
+use crate::rebuild::stack::Stack;
+use crate::script;
+
+/// Waits for the nodes of the disk `$0`. udev reads a table again once its writer has closed it, which removes them for a moment,
+/// and `udevadm settle` may return before that. So they must be there twice in a row.
+const SETTLE: &str = script!("partitions/settle.sh");
+
+pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
+    for device in stack.devices() {
+        let Some(mapped) = stack.mapping.get(device.key.as_str()) else { continue };
+        rebuild.actions.push(attach(mapped));
+        if let Some(Content::PartitionTable(table)) = &device.content {
+            rebuild.actions.push(partition(stack, device, table, mapped)?);
+        }
+    }
+    Ok(())
+}
+
+fn attach(mapped: &Mapped) -> Action {
+    let title = format!("use {} as {}", mapped.to.place, mapped.to.name);
+    let operation = Operation::Attach(mapped.to.clone());
+    Action {
+        volatile: true,
+        ..Action::new(format!("attach:{}", mapped.to.name), title, Stage::Disks, operation)
+    }
+}
+
+fn partition(
+    stack: &Stack<'_>,
+    device: &Device,
+    table: &PartitionTable,
+    mapped: &Mapped,
+) -> Result<Action, RebuildError> {
+    let node = disk(&mapped.to.name);
+    let sfdisk = CommandLine::new(["sfdisk", "--quiet", "--wipe=always", "--wipe-partitions=always", &node]);
+    let parts = partitions(stack, device).map(|(part, _)| stack.node(part));
+    let commands = vec![
+        CommandLine::new(["wipefs", "--quiet", "--all", "--force", &node]),
+        sfdisk.reads(script(stack, device, table, mapped)?),
+        CommandLine::new(["partx", "--update", &node]),
+        // That stops at a gap in the numbers, as before logical partitions. This fails for those that are there.
+        CommandLine::new(["partx", "--add", &node]).accepts(&[1]),
+        CommandLine::new(["sh", "-c", SETTLE, &node].map(str::to_owned).into_iter().chain(parts)),
+    ];
+    let name = &mapped.to.name;
+    let title = format!("partition {name} like {}", device.name);
+    Ok(Action {
+        destroys: vec![name.clone()],
+        needs: vec![format!("attach:{name}")],
+        ..Action::new(format!("partition:{name}"), title, Stage::Disks, commands)
+    })
+}
+
+/// The input for `sfdisk`.
+fn script(
+    stack: &Stack<'_>,
+    device: &Device,
+    table: &PartitionTable,
+    mapped: &Mapped,
+) -> Result<String, RebuildError> {
+    let hostile = |what, name: &str| Err(RebuildError::Hostile { what, name: name.to_owned() });
+    if !matches!(table.label.as_str(), "gpt" | "dos") {
+        let what = format!("a partition table of the type {}", table.label);
+        return Err(RebuildError::Unknown { device: device.name.clone(), what });
+    }
+    let sector = u64::from(mapped.sector_bytes.max(512));
+    let mut text = format!("label: {}\n", table.label);
+    if let Some(uuid) = &table.uuid {
+        if !is_word(uuid) {
+            return hostile("identifier of a partition table", uuid);
+        }
+        text.push_str(&format!("label-id: {uuid}\n"));
+    }
+    text.push_str(&format!("unit: sectors\nsector-size: {sector}\n"));
+    if table.label == "gpt" {
+        if let Some(first) = table.first_sector.filter(|_| u64::from(table.sector_bytes) == sector) {
+            text.push_str(&format!("first-lba: {first}\n"));
+        } else if table.length.is_none()
+            && partitions(stack, device).any(|(_, part)| part.start_bytes < 1 << 20)
+        {
+            text.push_str(&format!("first-lba: {}\n", first_usable(sector)));
+        }
+        if let Some(length) = table.length {
+            text.push_str(&format!("table-length: {length}\n"));
+        }
+    }
+    for (child, part) in partitions(stack, device) {
+        let Some(place) = stack.places.get(child.key.as_str()) else { continue };
+        let words = [Some(&part.partition_type), part.uuid.as_ref()];
+        if let Some(word) = words.into_iter().flatten().find(|word| !is_word(word)) {
+            return hostile("partition's type or UUID", word);
+        }
+        // sfdisk takes the partition number from the end of any name. Writing to a string cannot fail.
+        let _ = write!(
+            text,
+            "p{} : start={}, size={}, type={}",
+            part.number,
+            place.start_bytes / sector,
+            place.size_bytes / sector,
+            part.partition_type
+        );
+        if let (Some(uuid), "gpt") = (&part.uuid, table.label.as_str()) {
+            text.push_str(&format!(", uuid={uuid}"));
+        }
+        if let Some(name) = part.name.as_ref().filter(|name| !name.is_empty()) {
+            // Older captures left non-ASCII characters escaped.
+            let name = unescape(name);
+            if name.contains(char::is_control) {
+                return hostile("partition's name", &name);
+            }
+            let name = name.replace('\\', "\\x5c").replace('"', "\\x22");
+            text.push_str(&format!(", name=\"{name}\""));
+        }
+        if !part.attributes.is_empty() {
+            if let Some(attribute) = part.attributes.iter().find(|attribute| !is_word(attribute)) {
+                return hostile("partition's attribute", attribute);
+            }
+            text.push_str(&format!(", attrs=\"{}\"", part.attributes.join(" ")));
+        }
+        if part.is_bootable {
+            text.push_str(", bootable");
+        }
+        text.push('\n');
+    }
+    Ok(text)
+}
+
+fn is_word(text: &str) -> bool {
+    !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "-:_,".contains(c))
+}

@@ -1,0 +1,103 @@
+//! A request to rebuild a machine on empty disks, and the actions that answer it.
+
+use crate::action::{Action, DiskIdentity, TargetDisk};
+use crate::model::SystemState;
+use crate::model::boot::Firmware;
+use crate::rebuild::hardware::{Comparison, Present};
+
+/// A captured disk and its replacement.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mapped {
+    /// Key of the captured disk; see `bare_metal::captured_disk`.
+    pub from: String,
+    pub to: TargetDisk,
+    /// The smallest addressable unit of the target, in bytes: 512 for an image.
+    pub sector_bytes: u32,
+}
+
+/// A machine to rebuild, with its target disks.
+pub struct BareMetal<'a> {
+    pub state: &'a SystemState,
+    pub disks: &'a [Mapped],
+    /// The directory below which the new machine is assembled.
+    pub root: &'a str,
+    pub options: &'a Options,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Options {
+    pub room: Room,
+    /// The firmware of the machine running the rebuild. Boot entries can only be created there.
+    pub firmware: Firmware,
+    /// True if the hardware matches the captured machine's, so the captured initial RAM disk will work.
+    pub is_same_hardware: bool,
+    pub identity: Identity,
+    /// Maps this machine's MAC addresses to captured interface names. `cards` chooses for the others.
+    pub interfaces: Vec<InterfaceHere>,
+    pub protected: Vec<DiskIdentity>,
+    pub present: Present,
+    /// The directories that the machine showed in a second place.
+    pub binds: Vec<Bind>,
+}
+
+/// How partitions use a larger disk, or fit on a smaller one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Room {
+    /// Partitions keep their sizes.
+    Keep,
+    /// The partition that contains `/` (or else the largest suitable one) takes the remaining space.
+    #[default]
+    Grow,
+    /// Like `Grow`, but partitions and volumes may also shrink on a smaller disk, as long as their files fit.
+    Fit,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Identity {
+    /// Create a new `machine-id` at the first boot, for a copy that runs beside the original.
+    pub new_machine_id: bool,
+    pub new_ssh_host_keys: bool,
+    pub host_name: Option<String>,
+}
+
+/// What the machine had at `source`, and showed at `target` too.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Bind {
+    pub source: String,
+    pub target: String,
+}
+
+/// A network interface that keeps its captured name on other hardware.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InterfaceHere {
+    /// The captured name, such as `enp3s0`.
+    pub name: String,
+    pub mac: String,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Rebuild {
+    /// The actions, in dependency order. Files are restored after the `Disks` and `FileSystems` stages and
+    /// before `Boot`; the executor adds that dependency.
+    pub actions: Vec<Action>,
+    /// Human-readable warnings about differences from the captured machine.
+    pub warnings: Vec<String>,
+    /// Ids of the actions that mount file systems: restoring files needs all of them.
+    pub mounts: Vec<String>,
+    /// The mount points of those, as the rebuilt machine has them.
+    pub points: Vec<String>,
+    /// Ids of the actions that give the new root /dev, /proc and the like: its own programs need all of them.
+    pub binds: Vec<String>,
+    pub hardware: Comparison,
+    /// The partitions and volumes that are made, and that no file is restored to.
+    pub unmounted: Vec<Unmounted>,
+}
+
+/// A device that the machine had not mounted, such as a guest's volume.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unmounted {
+    /// The paths that it had; the kernel's comes first.
+    pub names: Vec<String>,
+    /// Its node during the rebuild.
+    pub node: String,
+}

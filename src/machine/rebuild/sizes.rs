@@ -1,0 +1,149 @@
+//! Decides what becomes smaller where the new disks have less room.
+//!
+//! Each file system gives up the same share of its free space, so none ends up full while another is empty. In a volume group, the
+//! unallocated space goes first. Swap and /boot shrink last. What was not mounted never shrinks: nobody knows how full it is.
+
+use crate::model::storage::content::{Content, PhysicalVolume, VolumeGroup};
+use crate::model::storage::{Device, DeviceKind};
+use crate::rebuild::error::RebuildError;
+use crate::rebuild::request::Room;
+use crate::rebuild::stack::Stack;
+
+/// Allowance for file system overhead, in addition to a tenth of the used space.
+const SPARE_BYTES: u64 = 64 << 20;
+/// mkfs.xfs refuses less, and btrfs needs nearly as much for itself.
+const LEAST_BYTES: u64 = 304 << 20;
+/// A malicious document may contain cycles; no real stack is that deep.
+const DEPTH_MAX: usize = 8;
+
+/// How far things may shrink.
+#[derive(Clone, Copy)]
+struct Squeeze<'a> {
+    stack: &'a Stack<'a>,
+    /// Whether swap and /boot take part.
+    is_hard: bool,
+    depth: usize,
+}
+
+/// How many of its members' sizes an array has.
+pub(super) fn data_members(level: &str, members: u32) -> u32 {
+    match level {
+        "raid1" => 1,
+        "raid4" | "raid5" => members.saturating_sub(1),
+        "raid6" => members.saturating_sub(2),
+        "raid10" => members / 2,
+        _ => members,
+    }
+}
+
+/// What each of `devices` gives up, in multiples of `unit_bytes`, to save `wanted_bytes`. The error has the bytes that are missing.
+pub(super) fn cuts(
+    stack: &Stack<'_>,
+    devices: &[&Device],
+    wanted_bytes: u64,
+    unit_bytes: u64,
+) -> Result<Vec<u64>, u64> {
+    let slack = |is_hard| {
+        let squeeze = Squeeze { stack, is_hard, depth: 0 };
+        Vec::from_iter(devices.iter().map(|device| u128::from(squeeze.slack(device) / unit_bytes)))
+    };
+    let mut wanted = u128::from(wanted_bytes.div_ceil(unit_bytes));
+    let slack = Some(slack(false))
+        .filter(|gentle| gentle.iter().sum::<u128>() >= wanted)
+        .unwrap_or_else(|| slack(true));
+    let mut left: u128 = slack.iter().sum();
+    if left < wanted {
+        return Err(((wanted - left) as u64).saturating_mul(unit_bytes));
+    }
+    let share = |own: u128| {
+        let cut = (wanted * own).div_ceil(left.max(1));
+        (wanted, left) = (wanted - cut, left - own);
+        cut as u64 * unit_bytes
+    };
+    Ok(slack.into_iter().map(share).collect())
+}
+
+/// The new size of the volume `device`, once the physical volumes of its group have theirs.
+pub(super) fn of_volume(
+    stack: &Stack<'_>,
+    device: &Device,
+    group: &VolumeGroup,
+) -> Result<u64, RebuildError> {
+    let own: Vec<&Device> = resizable(stack, group);
+    let short = -gain_bytes(stack, group) - i128::from(group.free_bytes);
+    let cuts = cuts(stack, &own, u64::try_from(short).unwrap_or(0), group.extent_bytes.max(1))
+        .map_err(|missing_bytes| RebuildError::SmallGroup { group: group.name.clone(), missing_bytes })?;
+    Ok(device.size_bytes
+        - own.iter().zip(cuts).find(|(one, _)| one.key == device.key).map_or(0, |(_, cut)| cut))
+}
+
+/// What `group` gains on the new disks at least, in whole extents; negative if it loses.
+pub(super) fn gain_bytes(stack: &Stack<'_>, group: &VolumeGroup) -> i128 {
+    let extent = i128::from(group.extent_bytes.max(1));
+    let physical = group.devices.iter().filter_map(|key| stack.storage().device(key));
+    let changes = physical.map(|device| i128::from(stack.size(&device.key)) - i128::from(device.size_bytes));
+    // A smaller one is made anew, and its metadata may then take another extent.
+    changes.map(|change| (change.div_euclid(extent) - i128::from(change < 0)) * extent).sum()
+}
+
+/// The volumes whose size is what they take from `group`.
+fn resizable<'a>(stack: &Stack<'a>, group: &VolumeGroup) -> Vec<&'a Device> {
+    let volumes = stack.volumes(&group.name).into_iter();
+    volumes
+        .filter(|(device, volume)| volume.segment_type == "linear" || device.is_thin_pool())
+        .map(|(device, _)| device)
+        .collect()
+}
+
+impl Squeeze<'_> {
+    /// The bytes that `device` can do without.
+    fn slack(self, device: &Device) -> u64 {
+        if self.stack.options.room != Room::Fit || self.depth > DEPTH_MAX {
+            return 0;
+        }
+        let above = Self { depth: self.depth + 1, ..self };
+        let beyond = |used: Option<u64>, least: u64| {
+            let needed =
+                used.map(|used| used.saturating_add(used / 10).saturating_add(SPARE_BYTES).max(least));
+            needed.map_or(0, |needed| device.size_bytes.saturating_sub(needed))
+        };
+        let child = self.stack.storage().children(&device.key).next();
+        let slack = match (&device.kind, &device.content, child) {
+            (DeviceKind::Volume(pool), ..) if device.is_thin_pool() => beyond(pool.used_bytes, 0),
+            (_, Some(Content::Swap(_)), _) if self.is_hard => beyond(Some(0), LEAST_BYTES),
+            (_, Some(Content::FileSystem(fs)), _) => match (fs.fs_type.as_str(), self.stack.title(device)) {
+                ("vfat", _) => 0,
+                // An initial RAM disk is written beside the one that it replaces.
+                (_, "/boot") => beyond(
+                    fs.used_bytes.filter(|_| self.is_hard).map(|used| used.saturating_mul(2)),
+                    LEAST_BYTES,
+                ),
+                ("xfs" | "btrfs", _) => beyond(fs.used_bytes, LEAST_BYTES),
+                _ => beyond(fs.used_bytes, 0),
+            },
+            (_, Some(Content::Luks(_)), Some(opened)) => above.slack(opened),
+            (
+                _,
+                Some(Content::RaidMember { .. }),
+                Some(array @ Device { kind: DeviceKind::Raid(raid), .. }),
+            ) => above.slack(array) / u64::from(data_members(&raid.level, raid.devices).max(1)),
+            (_, Some(Content::PhysicalVolume(physical)), _) => above.slack_of_group(physical),
+            _ => 0,
+        };
+        slack.min(device.size_bytes.saturating_sub(SPARE_BYTES))
+    }
+
+    /// Each of several physical volumes is offered all of it; `of_volume` refuses if they have taken too much together.
+    fn slack_of_group(self, physical: &PhysicalVolume) -> u64 {
+        let mut groups = self.stack.storage().volume_groups.iter();
+        let Some(group) = groups.find(|group| Some(&group.name) == physical.group.as_ref()) else { return 0 };
+        let extent = group.extent_bytes.max(1);
+        // Stripes and mirrors need their room on each disk.
+        if self.stack.volumes(&group.name).iter().any(|(_, volume)| volume.stripes > 1) {
+            return physical.free_bytes.saturating_sub(extent);
+        }
+        let volumes =
+            resizable(self.stack, group).into_iter().map(|volume| self.slack(volume) / extent * extent);
+        volumes.fold(group.free_bytes / extent * extent, u64::saturating_add).saturating_sub(extent)
+    }
+}

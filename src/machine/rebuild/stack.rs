@@ -1,0 +1,305 @@
+//! The captured devices that are rebuilt, with their names during the rebuild and their new sizes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::action::{Place, disk, partition};
+use crate::model::SystemState;
+use crate::model::storage::content::Content;
+use crate::model::storage::{Device, DeviceKind, LogicalVolume, Storage};
+use crate::parse::lvm::mapper_name;
+use crate::rebuild::error::RebuildError;
+use crate::rebuild::request::{BareMetal, Mapped, Options};
+use crate::rebuild::survivors::{self, can_run};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Placed {
+    pub start_bytes: u64,
+    pub size_bytes: u64,
+}
+
+impl Placed {
+    pub fn end_bytes(self) -> u64 {
+        self.start_bytes.saturating_add(self.size_bytes)
+    }
+}
+
+/// The devices of the captured machine that are rebuilt.
+pub(super) struct Stack<'a> {
+    pub state: &'a SystemState,
+    pub options: &'a Options,
+    /// The directory below which the new machine is assembled.
+    pub root: &'a str,
+    /// The target of each disk, by the captured disk's key.
+    pub mapping: BTreeMap<&'a str, &'a Mapped>,
+    /// The new position of each partition, by key.
+    pub places: BTreeMap<&'a str, Placed>,
+    /// Keys of the devices that are rebuilt.
+    kept: BTreeSet<&'a str>,
+    /// The devices that have survived, by key, each with a disk of this machine that has it.
+    pub survivors: BTreeMap<&'a str, &'a str>,
+    /// The new size of each rebuilt device, in bytes.
+    pub sizes: BTreeMap<&'a str, u64>,
+}
+
+impl<'a> Stack<'a> {
+    /// Decides which devices are rebuilt.
+    pub fn new(asked: &BareMetal<'a>, warnings: &mut Vec<String>) -> Result<Self, RebuildError> {
+        let mut stack = Stack {
+            state: asked.state,
+            options: asked.options,
+            root: asked.root,
+            mapping: asked.disks.iter().map(|mapped| (mapped.from.as_str(), mapped)).collect(),
+            places: BTreeMap::new(),
+            kept: BTreeSet::new(),
+            survivors: BTreeMap::new(),
+            sizes: BTreeMap::new(),
+        };
+        stack.check_names()?;
+        stack.keep(warnings);
+        let is_replaced = |disk: &str| stack.mapping.contains_key(disk) || stack.carries_root(disk);
+        stack.survivors = survivors::find(stack.storage(), &asked.options.present.contents, is_replaced);
+        stack.survivors.retain(|key, _| !stack.kept.contains(key));
+        stack.check_left_out(warnings)?;
+        Ok(stack)
+    }
+
+    pub fn storage(&self) -> &'a Storage {
+        &self.state.storage
+    }
+
+    /// The devices that are rebuilt, parents first.
+    pub fn devices(&self) -> impl Iterator<Item = &'a Device> + '_ {
+        self.storage().devices.iter().filter(|device| self.is_rebuilt(&device.key))
+    }
+
+    /// True if the device `key` is rebuilt.
+    pub fn is_rebuilt(&self, key: &str) -> bool {
+        self.kept.contains(key)
+    }
+
+    pub fn has_survived(&self, key: &str) -> bool {
+        self.survivors.contains_key(key)
+    }
+
+    /// The largest sectors among the new disks below the device `key`.
+    pub fn sector_bytes(&self, key: &str) -> u32 {
+        let disks = self.storage().disks_below(key);
+        disks
+            .iter()
+            .filter_map(|disk| Some(self.mapping.get(disk.as_str())?.sector_bytes))
+            .fold(512, u32::max)
+    }
+
+    /// The rebuilt volumes of `group`.
+    pub fn volumes(&self, group: &str) -> Vec<(&'a Device, &'a LogicalVolume)> {
+        let own = |device: &'a Device| match &device.kind {
+            DeviceKind::Volume(volume) if volume.group == group => Some((device, volume)),
+            _ => None,
+        };
+        self.devices().filter_map(own).collect()
+    }
+
+    /// True if the machine will run on other hardware than that which rebuilds it.
+    pub fn is_in_images(&self) -> bool {
+        self.mapping.values().all(|mapped| matches!(mapped.to.place, Place::Image { .. }))
+    }
+
+    pub fn size(&self, key: &str) -> u64 {
+        self.sizes.get(key).copied().unwrap_or(0)
+    }
+
+    /// The device's node while the machine is rebuilt.
+    pub fn node(&self, device: &Device) -> String {
+        match &device.kind {
+            DeviceKind::Disk(_) | DeviceKind::Loop(_) | DeviceKind::Multipath { .. } => {
+                self.mapping.get(device.key.as_str()).map(|mapped| disk(&mapped.to.name)).unwrap_or_default()
+            }
+            DeviceKind::Partition(part) => {
+                let parent = device.parents.first().and_then(|key| self.mapping.get(key.as_str()));
+                parent.map(|mapped| partition(&mapped.to.name, part.number)).unwrap_or_default()
+            }
+            DeviceKind::Opened(opened) => format!("/dev/mapper/{}", opened.name),
+            DeviceKind::Volume(volume) => {
+                format!("/dev/mapper/{}", mapper_name(&volume.group, &volume.name))
+            }
+            _ => device.name.clone(),
+        }
+    }
+
+    /// The id of the action that makes the node of the device available.
+    pub fn ready(&self, key: &str) -> String {
+        let Some(device) = self.storage().device(key) else { return String::new() };
+        let target =
+            |key: &str| self.mapping.get(key).map(|mapped| mapped.to.name.clone()).unwrap_or_default();
+        match &device.kind {
+            DeviceKind::Partition(_) => {
+                format!("partition:{}", device.parents.first().map(|key| target(key)).unwrap_or_default())
+            }
+            DeviceKind::Raid(_) => format!("assemble:{}", device.name),
+            DeviceKind::Opened(opened) => format!("open:{}", opened.name),
+            DeviceKind::Volume(volume) => format!("activate:{}", volume.group),
+            _ => format!("attach:{}", target(key)),
+        }
+    }
+
+    /// The names of the target disks that underlie the device `key`.
+    pub fn targets(&self, key: &str) -> Vec<String> {
+        let mut names: Vec<String> = Vec::new();
+        for below in self.storage().disks_below(key) {
+            if let Some(mapped) = self.mapping.get(below.as_str())
+                && !names.contains(&mapped.to.name)
+            {
+                names.push(mapped.to.name.clone());
+            }
+        }
+        names
+    }
+
+    /// The shortest mount point of a device's contents, from fstab and from the captured mounts.
+    pub fn mounted_at(&self, key: &str) -> Option<&'a str> {
+        let storage = self.storage();
+        let members = storage.members(key);
+        let is_own = |named: &Option<String>| members.iter().any(|one| named.as_ref() == Some(&one.key));
+        let fstab = storage.fstab.iter().filter(|entry| is_own(&entry.device));
+        let mounts = storage.mounts.iter().filter(|mount| is_own(&mount.device));
+        let targets = fstab.map(|entry| &entry.target).chain(mounts.map(|mount| &mount.target));
+        targets.map(String::as_str).filter(|target| target.starts_with('/')).min_by_key(|target| target.len())
+    }
+
+    /// A device's display name: its mount point, or else its captured name.
+    pub fn title(&self, device: &'a Device) -> &'a str {
+        self.mounted_at(&device.key).unwrap_or(&device.name)
+    }
+
+    pub fn carries_root(&self, key: &str) -> bool {
+        let mut open = vec![key];
+        let mut seen = BTreeSet::new();
+        while let Some(key) = open.pop() {
+            if !seen.insert(key) {
+                continue;
+            }
+            if self.mounted_at(key) == Some("/") {
+                return true;
+            }
+            open.extend(self.storage().children(key).map(|child| child.key.as_str()));
+        }
+        false
+    }
+
+    /// Validates names, because they go into command lines and paths. A genuine capture has no name that
+    /// looks like an option or escapes its directory.
+    fn check_names(&self) -> Result<(), RebuildError> {
+        let plain = |what: &'static str, name: &str| {
+            let is_plain = |c: char| c.is_ascii_alphanumeric() || "+_.-:".contains(c);
+            if !name.is_empty() && !name.starts_with(['-', '.']) && name.chars().all(is_plain) {
+                Ok(())
+            } else {
+                Err(RebuildError::Hostile { what, name: name.to_owned() })
+            }
+        };
+        for device in &self.storage().devices {
+            match &device.kind {
+                DeviceKind::Opened(opened) => plain("device mapping", &opened.name)?,
+                DeviceKind::Volume(volume) => {
+                    plain("volume group", &volume.group)?;
+                    plain("volume", &volume.name)?;
+                }
+                DeviceKind::Raid(_) => {
+                    let name = device.name.strip_prefix("/dev/md/").or(device.name.strip_prefix("/dev/"));
+                    plain("array", name.unwrap_or_default())?;
+                }
+                _ => {}
+            }
+            if let Some(Content::FileSystem(fs)) = &device.content {
+                plain("file system type", &fs.fs_type)?;
+                fs.uuid.as_deref().map_or(Ok(()), |uuid| plain("UUID", uuid))?;
+            }
+        }
+        let targets = self.storage().fstab.iter().map(|entry| &entry.target);
+        for target in targets.chain(self.storage().mounts.iter().map(|mount| &mount.target)) {
+            if target.split('/').any(|part| part == "..") {
+                return Err(RebuildError::Hostile { what: "mount point", name: target.clone() });
+            }
+        }
+        Ok(())
+    }
+
+    /// Selects the devices to rebuild: those entirely on mapped disks, plus arrays that can run degraded.
+    fn keep(&mut self, warnings: &mut Vec<String>) {
+        for device in &self.storage().devices {
+            let kept = device.parents.iter().filter(|parent| self.is_rebuilt(parent)).count();
+            let all = device.parents.len();
+            let comes_back = match &device.kind {
+                _ if self.mapping.contains_key(device.key.as_str()) => true,
+                _ if self.is_spare_snapshot(device) => {
+                    warnings.push(format!("the LVM snapshot {} is not recreated", device.name));
+                    false
+                }
+                DeviceKind::Other { name } if name == "lvm" && self.is_part_of_volume(device) => false,
+                DeviceKind::Raid(raid) if kept < all && kept > 0 => {
+                    let lives = can_run(raid, kept, all);
+                    if lives {
+                        let name = &device.name;
+                        warnings.push(format!(
+                            "the array {name} is created with {kept} of its {all} members; \
+                             add the others later with mdadm"
+                        ));
+                    }
+                    lives
+                }
+                _ => all > 0 && kept == all,
+            };
+            if comes_back {
+                self.kept.insert(&device.key);
+            }
+        }
+    }
+
+    /// True for an LVM snapshot that is not used at boot. Other snapshots are rebuilt as ordinary volumes.
+    fn is_spare_snapshot(&self, device: &Device) -> bool {
+        let fstab = self.storage().fstab.iter().flat_map(|entry| &entry.device);
+        let mut used = fstab.chain(self.storage().crypttab.iter().flat_map(|entry| &entry.device));
+        device.is_snapshot() && !used.any(|key| *key == device.key) && !self.carries_root(&device.key)
+    }
+
+    /// True for an internal device that LVM creates for a volume, such as `vg-root-real` or `vg-pool_tdata`.
+    fn is_part_of_volume(&self, device: &Device) -> bool {
+        let volumes = self.storage().devices.iter().filter(|one| matches!(one.kind, DeviceKind::Volume(_)));
+        let mut suffixes = volumes.filter_map(|volume| device.name.strip_prefix(&self.node(volume)));
+        suffixes.any(|suffix| suffix.starts_with(['-', '_']))
+    }
+
+    /// Fails if a device needed for booting is left out. Warns about other omitted devices.
+    fn check_left_out(&self, warnings: &mut Vec<String>) -> Result<(), RebuildError> {
+        if !self.storage().devices.iter().any(|device| self.carries_root(&device.key)) {
+            let report = self.state.collectors.iter().find(|report| report.name == "storage");
+            let why = report.and_then(|report| report.warnings.first().cloned());
+            let why = why.unwrap_or_else(|| "no device is mounted at /; capture the state as root".into());
+            return Err(RebuildError::NotCaptured { what: "disks", why });
+        }
+        for device in &self.storage().devices {
+            let Some(target) = self.mounted_at(&device.key) else { continue };
+            // The boot loader is installed by the machine's own programs, and to its own directories.
+            let is_needed_now = ["/", "/boot", "/boot/efi", "/usr", "/etc"].contains(&target);
+            if self.is_rebuilt(&device.key) || self.has_survived(&device.key) && !is_needed_now {
+                continue;
+            }
+            let below = self.storage().disks_below(&device.key);
+            let disk = Vec::from_iter(
+                below.iter().filter_map(|key| Some(self.storage().device(key)?.name.as_str())),
+            )
+            .join(", ");
+            if is_needed_now || target == "/var" {
+                return Err(RebuildError::Unmapped { what: target.to_owned(), disk });
+            }
+            if self.is_spare_snapshot(device) {
+                continue;
+            }
+            warnings.push(format!(
+                "{target} was on the disk {disk}, which nothing replaces: its line in fstab is commented out, and any files \
+                 of it are restored into the file system above"
+            ));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,81 @@
+//! Finds the devices of a lost machine that are still there.
+//!
+//! A device is known by the UUID of what it holds, not by its disk's serial number: a cloud gives a volume another one, and a
+//! disk that was wiped keeps its own.
+
+use std::collections::BTreeMap;
+
+use crate::model::storage::{Device, DeviceKind, Raid, Storage};
+
+/// A file system, or the header of an array, container or volume group, on this machine.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Signature {
+    /// The node of the whole disk.
+    pub disk: String,
+    pub serial: Option<String>,
+    pub uuid: String,
+}
+
+impl Signature {
+    pub fn is_of(&self, device: &Device) -> bool {
+        // mdadm and blkid group the digits differently.
+        let digits = |uuid: &str| uuid.to_lowercase().replace(['-', ':'], "");
+        device.uuid().is_some_and(|own| digits(own) == digits(&self.uuid))
+    }
+}
+
+/// Whether an array of `all` members runs with `some` of them.
+pub(super) fn can_run(raid: &Raid, some: usize, all: usize) -> bool {
+    let spare = match raid.level.as_str() {
+        "raid1" => all,
+        "raid4" | "raid5" => 1,
+        "raid6" => 2,
+        _ => 0,
+    };
+    some > 0 && all - some <= spare
+}
+
+/// The keys of the devices that can be used as they are, each with a disk here that has it. Nothing survives on an old disk
+/// that `is_replaced`.
+pub fn find<'a>(
+    storage: &'a Storage,
+    here: &'a [Signature],
+    is_replaced: impl Fn(&str) -> bool,
+) -> BTreeMap<&'a str, &'a str> {
+    let (mut found, mut unclaimed) = (BTreeMap::new(), Vec::from_iter(here));
+    for device in &storage.devices {
+        let below: Vec<&str> =
+            device.parents.iter().filter_map(|key| found.get(key.as_str()).copied()).collect();
+        let disk = match &device.kind {
+            DeviceKind::Disk(_) | DeviceKind::Partition(_) => {
+                let is_free = !storage.disks_below(&device.key).iter().any(|disk| is_replaced(disk));
+                // The members of an array have one UUID, so each signature counts once.
+                unclaimed
+                    .iter()
+                    .position(|one| is_free && one.is_of(device))
+                    .map(|at| unclaimed.remove(at).disk.as_str())
+            }
+            DeviceKind::Raid(raid) => {
+                below.first().copied().filter(|_| can_run(raid, below.len(), device.parents.len()))
+            }
+            _ => below.first().copied().filter(|_| below.len() == device.parents.len()),
+        };
+        found.extend(disk.map(|disk| (device.key.as_str(), disk)));
+    }
+    // A btrfs that lacks a member is not mounted at the start.
+    let parts = found.clone();
+    found.retain(|key, _| storage.members(key).iter().all(|one| parts.contains_key(one.key.as_str())));
+    found
+}
+
+/// Whether every file system that the machine had mounted from the old `disk` is among the `survivors`.
+pub fn has_all(storage: &Storage, survivors: &BTreeMap<&str, &str>, disk: &str) -> bool {
+    let used = storage
+        .fstab
+        .iter()
+        .map(|entry| &entry.device)
+        .chain(storage.mounts.iter().map(|mount| &mount.device));
+    let own: Vec<&String> =
+        used.flatten().filter(|key| storage.disks_below(key).iter().any(|one| one == disk)).collect();
+    !own.is_empty() && own.iter().all(|key| survivors.contains_key(key.as_str()))
+}

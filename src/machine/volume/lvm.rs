@@ -1,0 +1,124 @@
+//! Snapshots of logical volumes, mounted read-only below the state directory. A source that is a volume
+//! itself is read from the snapshot's device.
+//!
+//! A snapshot of a thin volume needs no space of its own. Other snapshots get a fixed size; if the changes
+//! during the backup exceed that size, the snapshot becomes invalid and reading it fails.
+
+use std::path::{Path, PathBuf};
+
+use engine::sys::block::is_block_device;
+use engine::sys::mounts::Mounts;
+use serde::Deserialize;
+
+use crate::volume::{Planned, Removal, Runner, VolumeError, text};
+
+#[derive(Deserialize)]
+struct Report {
+    report: Vec<Rows>,
+}
+
+#[derive(Deserialize)]
+struct Rows {
+    lv: Vec<Volume>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Volume {
+    vg_name: String,
+    lv_name: String,
+    #[serde(default)]
+    pool_lv: String,
+}
+
+pub(super) fn plan(
+    source: &Path,
+    name: &str,
+    size: &str,
+    mount_point: &Path,
+    mounts: &Mounts,
+    runner: &dyn Runner,
+) -> Result<Planned, VolumeError> {
+    if is_block_device(source) {
+        return of_device(source, name, size, runner);
+    }
+    let unfit = |why: String| VolumeError::Unfit { path: source.to_owned(), why };
+    let mount = mounts.of(source).ok_or_else(|| unfit("it is not on a mounted file system".into()))?;
+    if !mount.source.starts_with("/dev/") {
+        return Err(unfit(format!("it is on {}, not on a logical volume", mount.source)));
+    }
+    if mount.point.is_file() {
+        return Err(unfit("it is a bind mount of a single file".into()));
+    }
+    let mut snapshot = of_device(Path::new(&mount.source), name, size, runner)?;
+    let device = text(&snapshot.place)?;
+    let place = mount_point.join(device.trim_start_matches("/dev/").replace('/', "-"));
+    let point = text(&place)?;
+    // A snapshot of a mounted file system looks crashed. It is writable, so its journal can be replayed.
+    let options = match mount.kind.as_str() {
+        "xfs" => "ro,nouuid",
+        // `mount.root` is relative to the top level, which may not be the default subvolume.
+        "btrfs" => "ro,subvolid=5",
+        _ => "ro",
+    };
+    Ok(Planned {
+        origin: mount.point.clone(),
+        create: vec![
+            snapshot.create.remove(0),
+            command(&["mkdir", "-p", "-m", "0700", &point]),
+            command(&["mount", "-t", &mount.kind, "-o", options, &device, &point]),
+        ],
+        remove: vec![
+            Removal {
+                while_there: None,
+                while_mounted: Some(place.clone()),
+                argv: command(&["umount", &point]),
+            },
+            snapshot.remove.remove(0),
+            Removal::if_there(&place, command(&["rmdir", &point])),
+        ],
+        // A bind mount shows only one directory of the volume.
+        place: place.components().chain(mount.root.components().skip(1)).collect(),
+        missing: Vec::new(),
+    })
+}
+
+/// The snapshot of the volume `device` as a device of its own, by one command to create it and one to remove
+/// it.
+fn of_device(device: &Path, name: &str, size: &str, runner: &dyn Runner) -> Result<Planned, VolumeError> {
+    let listed =
+        runner.run(&["lvs", "--reportformat", "json", "-o", "vg_name,lv_name,pool_lv", &text(device)?])?;
+    let volume = volume(&listed)?;
+    let (group, origin) = (&volume.vg_name, format!("{}/{}", volume.vg_name, volume.lv_name));
+    // A job may have sources on several volumes.
+    let own = format!("{name}-{}", volume.lv_name);
+    let mut create = vec!["lvcreate", "--yes", "--snapshot", "--name", &own];
+    match (volume.pool_lv.is_empty(), size.contains('%')) {
+        (false, _) => create.extend(["--setactivationskip", "n"]),
+        (true, true) => create.extend(["--extents", size]),
+        (true, false) => create.extend(["--size", size]),
+    }
+    create.push(&origin);
+    let place = PathBuf::from(format!("/dev/{group}/{own}"));
+    let argv = command(&["lvremove", "--yes", &format!("{group}/{own}")]);
+    Ok(Planned {
+        origin: device.to_owned(),
+        create: vec![command(&create)],
+        remove: vec![Removal::if_there(&place, argv)],
+        place,
+        missing: Vec::new(),
+    })
+}
+
+fn command(words: &[&str]) -> Vec<String> {
+    words.iter().map(|word| (*word).to_owned()).collect()
+}
+
+fn volume(listed: &str) -> Result<Volume, VolumeError> {
+    let wrong = |what: String| VolumeError::Output { program: "lvs", what };
+    let report: Report = serde_json::from_str(listed).map_err(|error| wrong(error.to_string()))?;
+    let mut rows: Vec<Volume> = report.report.into_iter().flat_map(|rows| rows.lv).collect();
+    match rows.len() {
+        1 => Ok(rows.remove(0)),
+        count => Err(wrong(format!("it lists {count} logical volumes"))),
+    }
+}

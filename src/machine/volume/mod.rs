@@ -1,0 +1,359 @@
+//! File system snapshots as backup sources: created read-only, read under the original paths, then removed.
+//!
+//! A plan ([`Planned`]) describes how a snapshot is created, found and removed. Before any snapshot is
+//! created, a record of how to remove them all is written to the state directory. If a run is killed, the
+//! record remains, and the job's next run first removes everything listed there. `btrfs`, `lvm` and `zfs`
+//! build their plans from their tools' output, through a [`Runner`] so that tests can use recorded output.
+//!
+//! The walk reads contents from the snapshot, but paths, patterns and the catalogue use the original names. A
+//! btrfs snapshot keeps inode numbers and change times, so unchanged files are not read again.
+//!
+//! A snapshot contains one file system, subvolume or dataset: other file systems mounted below it are not
+//! included. Those that are sources get their own snapshots; the others are listed in [`Planned::missing`].
+
+mod btrfs;
+mod lvm;
+mod zfs;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use engine::base::monitor::Interrupt;
+use engine::sys::command::{Input, Invocation};
+use engine::sys::error::SysError;
+use engine::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
+use engine::sys::mounts::Mounts;
+use serde::{Deserialize, Serialize};
+
+const COMMAND_LIMIT: Duration = Duration::from_secs(600);
+const RECORD_MAX_BYTES: u64 = 1 << 20;
+pub const NAME: &str = "lifeboat";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Method {
+    Btrfs,
+    Zfs,
+    Lvm {
+        /// The space for changes during the backup, such as `5G` or `10%ORIGIN`; not used for thin volumes.
+        size: String,
+    },
+    Commands {
+        /// The directory to snapshot.
+        of: PathBuf,
+        /// Shell commands that create the snapshot.
+        create: Vec<String>,
+        path: PathBuf,
+        /// Shell commands that remove the snapshot. They also clean up after a killed run.
+        remove: Vec<String>,
+    },
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Planned {
+    /// The original directory that the snapshot covers.
+    pub origin: PathBuf,
+    /// Where the contents of `origin` appear in the snapshot.
+    pub place: PathBuf,
+    pub create: Vec<Vec<String>>,
+    pub remove: Vec<Removal>,
+    /// Paths below `origin` that the snapshot does not include, each with the reason.
+    pub missing: Vec<(PathBuf, String)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Removal {
+    /// Run only if this path exists; always if `None`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub while_there: Option<PathBuf>,
+    /// Run only if something is mounted here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub while_mounted: Option<PathBuf>,
+    pub argv: Vec<String>,
+}
+
+impl Removal {
+    fn if_there(place: &Path, argv: Vec<String>) -> Self {
+        Self { while_there: Some(place.to_owned()), while_mounted: None, argv }
+    }
+}
+
+/// A snapshot that cannot be made or removed.
+#[derive(Debug, thiserror::Error)]
+pub enum VolumeError {
+    /// A source is not on a file system that this method supports.
+    #[error("{path:?} cannot be backed up from a snapshot: {why}")]
+    Unfit { path: PathBuf, why: String },
+    #[error("`{command}` {how}")]
+    Command { command: String, how: String },
+    /// A program's output has an unknown format.
+    #[error("unexpected output from {program}: {what}")]
+    Output { program: &'static str, what: String },
+    /// A file in the local state directory cannot be accessed.
+    #[error("{what}")]
+    Local { what: String, source: SysError },
+    /// The record of a killed run is damaged.
+    #[error(
+        "{path:?} lists the snapshots that a killed run left, and cannot be read: remove those snapshots \
+         by hand, then delete this file"
+    )]
+    Record { path: PathBuf, source: io::Error },
+}
+
+pub trait Runner {
+    /// Runs `argv` and returns its output; fails if the program does.
+    fn run(&self, argv: &[&str]) -> Result<String, VolumeError>;
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct System {
+    pub variables: Vec<(String, String)>,
+    /// Stops running commands when set. Not used while snapshots are being removed.
+    pub interrupt: Option<Interrupt>,
+}
+
+impl Runner for System {
+    fn run(&self, argv: &[&str]) -> Result<String, VolumeError> {
+        let (program, words) = argv.split_first().unwrap_or((&"", &[]));
+        let mut invocation = Invocation::new(*program, words.iter().copied()).within(COMMAND_LIMIT);
+        invocation = invocation.variable("LC_ALL", "C").without_secrets();
+        for (name, value) in &self.variables {
+            invocation = invocation.variable(name, value);
+        }
+        let failed = |how: String| VolumeError::Command { command: invocation.display(), how };
+        let finished = invocation
+            .run(Input::Nothing, self.interrupt.as_ref())
+            .map_err(|error| failed(format!("cannot be run: {}", error.source)))?;
+        if finished.is_success() { Ok(finished.text()) } else { Err(failed(finished.describe())) }
+    }
+}
+
+/// Plans snapshots that contain all of `sources`, for `job`, with mount points below `mount_dir`.
+pub fn plan(
+    method: &Method,
+    sources: &[PathBuf],
+    job: &str,
+    mount_dir: &Path,
+    mounts: &Mounts,
+    runner: &dyn Runner,
+) -> Result<Vec<Planned>, VolumeError> {
+    let name = format!("{NAME}-{}", plain(job));
+    let mut planned: Vec<Planned> = Vec::new();
+    for source in sources {
+        let one = match method {
+            Method::Btrfs => btrfs::plan(source, &name, mounts, runner),
+            Method::Zfs => zfs::plan(source, &name, runner),
+            Method::Lvm { size } => {
+                lvm::plan(source, &name, size, &mount_dir.join(plain(job)), mounts, runner)
+            }
+            Method::Commands { of, create, path, remove } => {
+                if !source.starts_with(of) {
+                    let why = format!("it is not below {}, which `of` names", of.display());
+                    return Err(VolumeError::Unfit { path: source.clone(), why });
+                }
+                let shell = |script: &String| vec!["sh".into(), "-c".into(), script.clone()];
+                let always = |argv| Removal { while_there: None, while_mounted: None, argv };
+                Ok(Planned {
+                    origin: of.clone(),
+                    place: path.clone(),
+                    create: create.iter().map(shell).collect(),
+                    remove: remove.iter().map(shell).map(always).collect(),
+                    missing: Vec::new(),
+                })
+            }
+        };
+        let mut one = match (one, holder(&mut planned, source)) {
+            (Ok(one), _) => one,
+            // For example `/boot` on a plain partition, which must not prevent the backup of `/`.
+            (Err(_), Some(outer)) if outer.why_missing(source).is_some() => continue,
+            (Err(error), _) => return Err(error),
+        };
+        if planned.iter().any(|other| other.origin == one.origin) {
+            continue;
+        }
+        if planned.iter().any(|other| other.create == one.create) {
+            // Two mounts of one volume share a snapshot.
+            (one.create, one.remove) = (Vec::new(), Vec::new());
+        }
+        let below = mounts.below(&one.origin).filter(|mount| !mount.starts_with(mount_dir));
+        one.missing.extend(below.map(|mount| (mount.to_owned(), "it is on a separate mount".to_owned())));
+        planned.push(one);
+    }
+    narrow_missing(&mut planned, sources);
+    Ok(planned)
+}
+
+impl Planned {
+    fn why_missing(&self, path: &Path) -> Option<&String> {
+        self.missing.iter().find(|(gap, _)| path.starts_with(gap)).map(|(_, why)| why)
+    }
+}
+
+/// The innermost snapshot above `path`, from which the walk reads that path.
+fn holder<'p>(planned: &'p mut [Planned], path: &Path) -> Option<&'p mut Planned> {
+    let above = planned.iter_mut().filter(|one| path.starts_with(&one.origin));
+    above.max_by_key(|one| one.origin.as_os_str().len())
+}
+
+/// Reduces each snapshot's missing paths to those that affect the sources read from that snapshot.
+fn narrow_missing(planned: &mut [Planned], sources: &[PathBuf]) {
+    let origins: Vec<_> =
+        sources.iter().map(|source| holder(planned, source).map(|one| one.origin.clone())).collect();
+    for one in planned {
+        let own: Vec<&PathBuf> = sources
+            .iter()
+            .zip(&origins)
+            .filter(|(_, origin)| origin.as_ref() == Some(&one.origin))
+            .map(|(source, _)| source)
+            .collect();
+        let hidden: Vec<_> = own
+            .iter()
+            .filter_map(|&source| Some((source.clone(), one.why_missing(source)?.clone())))
+            .collect();
+        one.missing.retain(|(path, _)| {
+            let innermost = sources.iter().filter(|source| path.starts_with(source)).max();
+            innermost.is_some_and(|source| source != path && own.contains(&source))
+        });
+        one.missing.extend(hidden);
+    }
+}
+
+/// Paths that the job includes but the snapshots do not. With `one_file_system`, the job excludes mounts
+/// that are not sources, but still includes subvolumes that are not mounted separately.
+pub fn missing(
+    planned: Vec<Planned>,
+    sources: &[PathBuf],
+    mounts: &Mounts,
+    one_file_system: bool,
+) -> Vec<(PathBuf, String)> {
+    let point = |path: &Path| mounts.of(path).map(|mount| &mount.point);
+    let mut missing = Vec::new();
+    for one in planned {
+        let is_wanted =
+            |path: &PathBuf| !one_file_system || sources.contains(path) || point(path) == point(&one.origin);
+        missing.extend(one.missing.into_iter().filter(|(path, _)| is_wanted(path)));
+    }
+    missing
+}
+
+/// Sanitises `job` for use in a snapshot name.
+fn plain(job: &str) -> String {
+    let clean = |c: char| if c.is_ascii_alphanumeric() || "._-".contains(c) { c } else { '_' };
+    job.chars().map(clean).collect()
+}
+
+/// The record of everything that must be removed.
+#[derive(Debug, Serialize, Deserialize)]
+struct Record {
+    removals: Vec<Removal>,
+}
+
+/// Snapshots that have been created. Dropping this value removes them on a best-effort basis.
+pub struct VolumeSnapshots<'r> {
+    /// Pairs of an original directory and the snapshot directory to read instead.
+    pub redirects: Vec<(PathBuf, PathBuf)>,
+    record: PathBuf,
+    removals: Vec<Removal>,
+    runner: &'r dyn Runner,
+    is_removed: bool,
+}
+
+/// Removes a killed run's leftovers, as listed in `record`. Returns the number of commands run.
+pub fn clean(record: &Path, runner: &dyn Runner) -> Result<usize, VolumeError> {
+    let text = match read_bounded(record, RECORD_MAX_BYTES) {
+        Ok(text) => text,
+        Err(error) if error.is_not_found() => return Ok(0),
+        Err(source) => return Err(local("the record of snapshots cannot be read", source)),
+    };
+    let old: Record = serde_json::from_slice(&text)
+        .map_err(|error| VolumeError::Record { path: record.to_owned(), source: error.into() })?;
+    let count = remove_all(&old.removals, runner)?;
+    remove_if_present(record).map_err(|source| local("the record of snapshots cannot be removed", source))?;
+    Ok(count)
+}
+
+/// Writes the removal commands to `record`, then creates the snapshots in `planned`.
+pub fn make<'r>(
+    planned: &[Planned],
+    record: &Path,
+    runner: &'r dyn Runner,
+    remover: &'r dyn Runner,
+) -> Result<VolumeSnapshots<'r>, VolumeError> {
+    let removals: Vec<Removal> = planned.iter().rev().flat_map(|one| one.remove.iter().cloned()).collect();
+    let text = serde_json::to_vec_pretty(&Record { removals: removals.clone() })
+        .map_err(|error| VolumeError::Record { path: record.to_owned(), source: error.into() })?;
+    if let Some(dir) = record.parent() {
+        create_private_dir(dir).map_err(|source| local("the state directory cannot be made", source))?;
+    }
+    atomic_write(record, &text)
+        .map_err(|source| local("the record of snapshots cannot be written", source))?;
+    let redirects = planned.iter().map(|one| (one.origin.clone(), one.place.clone())).collect();
+    let made = VolumeSnapshots {
+        redirects,
+        record: record.to_owned(),
+        removals,
+        runner: remover,
+        is_removed: false,
+    };
+    for argv in planned.iter().flat_map(|one| &one.create) {
+        // On an error `made` is dropped, which removes the snapshots created so far.
+        runner.run(&words(argv))?;
+    }
+    Ok(made)
+}
+
+impl VolumeSnapshots<'_> {
+    pub fn remove(mut self) -> Result<(), VolumeError> {
+        self.is_removed = true;
+        remove_all(&self.removals, self.runner)?;
+        remove_if_present(&self.record)
+            .map_err(|source| local("the record of snapshots cannot be removed", source))
+    }
+}
+
+impl Drop for VolumeSnapshots<'_> {
+    fn drop(&mut self) {
+        if !self.is_removed && remove_all(&self.removals, self.runner).is_ok() {
+            // If something cannot be removed now, the record remains, and the next run tries again.
+            let _ = remove_if_present(&self.record);
+        }
+    }
+}
+
+/// Runs the removals that are still needed. Continues after a failure, and returns the first error.
+fn remove_all(removals: &[Removal], runner: &dyn Runner) -> Result<usize, VolumeError> {
+    let mut first = None;
+    let mut count = 0;
+    for removal in removals {
+        let is_there = removal.while_there.as_ref().is_none_or(|path| path.symlink_metadata().is_ok());
+        let is_mounted = removal
+            .while_mounted
+            .as_ref()
+            .is_none_or(|path| Mounts::of_system().is_ok_and(|mounts| mounts.has(path)));
+        if !is_there || !is_mounted {
+            continue;
+        }
+        count += 1;
+        if let Err(error) = runner.run(&words(&removal.argv)) {
+            first.get_or_insert(error);
+        }
+    }
+    first.map_or(Ok(count), Err)
+}
+
+fn words(argv: &[String]) -> Vec<&str> {
+    argv.iter().map(String::as_str).collect()
+}
+
+fn local(what: &str, source: SysError) -> VolumeError {
+    VolumeError::Local { what: what.to_owned(), source }
+}
+
+/// `path` as text, for the arguments of commands.
+fn text(path: &Path) -> Result<String, VolumeError> {
+    let not_text = || VolumeError::Unfit { path: path.to_owned(), why: "its path is not UTF-8".into() };
+    path.to_str().map(str::to_owned).ok_or_else(not_text)
+}
+
+#[cfg(test)]
+mod tests;

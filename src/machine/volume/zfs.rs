@@ -1,0 +1,36 @@
+//! Snapshots of ZFS datasets, read below `.zfs/snapshot`, which exists even if it is hidden.
+
+use std::path::{Path, PathBuf};
+
+use crate::volume::{Planned, Removal, Runner, VolumeError};
+
+pub(super) fn plan(source: &Path, name: &str, runner: &dyn Runner) -> Result<Planned, VolumeError> {
+    let listed = runner.run(&["zfs", "list", "-H", "-t", "filesystem", "-o", "name,mountpoint,mounted"])?;
+    let datasets = datasets(&listed);
+    let own = datasets.iter().filter(|(_, point)| source.starts_with(point));
+    let Some((dataset, point)) = own.max_by_key(|(_, point)| point.as_os_str().len()) else {
+        return Err(VolumeError::Unfit {
+            path: source.to_owned(),
+            why: "it is not in a mounted ZFS dataset".into(),
+        });
+    };
+    let snapshot = format!("{dataset}@{name}");
+    let place = point.join(".zfs/snapshot").join(name);
+    let command = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect();
+    Ok(Planned {
+        origin: point.clone(),
+        create: vec![command(&["zfs", "snapshot", &snapshot])],
+        remove: vec![Removal::if_there(&place, command(&["zfs", "destroy", &snapshot]))],
+        place,
+        missing: Vec::new(),
+    })
+}
+
+/// Mounted datasets with their mount points.
+fn datasets(listed: &str) -> Vec<(String, PathBuf)> {
+    let dataset = |line: &str| match line.split('\t').collect::<Vec<_>>()[..] {
+        [name, point, "yes"] if point.starts_with('/') => Some((name.to_owned(), PathBuf::from(point))),
+        _ => None,
+    };
+    listed.lines().filter_map(dataset).collect()
+}

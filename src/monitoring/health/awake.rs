@@ -1,0 +1,130 @@
+//! When this machine has come back from being off or suspended. What it has missed meanwhile gets time to run.
+//!
+//! Backups and scheduled runs note the kernel's clocks, and the next one compares them. The wall clock is no evidence: a
+//! gap in it looks the same if the scheduler has stopped.
+
+use std::path::Path;
+
+use engine::base::time::Timestamp;
+use engine::sys::clock::awake_and_asleep_seconds;
+use engine::sys::file::{read_json, write_json};
+use engine::sys::process::boot_id;
+use serde::{Deserialize, Serialize};
+
+const FILE: &str = "awake.json";
+const FILE_MAX_BYTES: u64 = 64 << 10;
+/// Time for a timer's random delay, and for two retries while the network comes up.
+const GRACE_SECONDS: i64 = 3600;
+/// A backup that is running gets this long.
+const RUNNING_SECONDS: i64 = 6 * 3600;
+/// A machine that has been awake for longer has had its time. Hourly runs can lie 80 minutes apart.
+const LATE_SECONDS: i64 = 110 * 60;
+/// A machine that was switched off again too soon gets one more grace within this time.
+const SECOND_CHANCE_SECONDS: i64 = 20 * 3600;
+/// Less than this is an inexact reading, not a suspension.
+pub const ASLEEP_MIN_SECONDS: i64 = 10;
+const RETURNS_MAX: usize = 3;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Clocks {
+    boot: Option<String>,
+    awake_seconds: i64,
+    asleep_seconds: i64,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Awake {
+    clocks: Option<Clocks>,
+    /// When the last return was noticed.
+    returned: Option<Timestamp>,
+    /// When the last graces began, in Unix seconds, the newest first.
+    graces: Vec<i64>,
+}
+
+impl Awake {
+    pub fn read(state: &Path, now: Timestamp) -> Self {
+        let (awake_seconds, asleep_seconds) = awake_and_asleep_seconds();
+        let mut own: Self = read_json(&state.join(FILE), FILE_MAX_BYTES).unwrap_or_default();
+        own.see(Clocks { boot: boot_id(), awake_seconds, asleep_seconds }, now);
+        own
+    }
+
+    /// Like [`Awake::read`], and keeps the result.
+    pub fn note(state: &Path, now: Timestamp) -> Self {
+        let own = Self::read(state, now);
+        // A grace that cannot be recorded would never end.
+        write_json(&state.join(FILE), &own).map(|()| own).unwrap_or_default()
+    }
+
+    fn see(&mut self, clocks: Clocks, now: Timestamp) {
+        self.graces.retain(|began| *began <= now.seconds);
+        let Some(last) = self.clocks.replace(clocks.clone()) else { return };
+        let awake_seconds = if clocks.boot != last.boot || clocks.awake_seconds < last.awake_seconds {
+            clocks.awake_seconds
+        } else if clocks.asleep_seconds > last.asleep_seconds + ASLEEP_MIN_SECONDS {
+            clocks.awake_seconds - last.awake_seconds
+        } else {
+            return;
+        };
+        self.returned = Some(now);
+        if awake_seconds < LATE_SECONDS
+            && self.graces.first().is_none_or(|began| began + GRACE_SECONDS <= now.seconds)
+        {
+            self.graces.insert(0, now.seconds);
+            self.graces.truncate(RETURNS_MAX);
+        }
+    }
+
+    pub fn has_returned_since(&self, time: Timestamp) -> bool {
+        self.returned > Some(time)
+    }
+
+    /// Whether something that was `due` then, in Unix seconds, needs no alarm yet.
+    pub fn excuses(&self, due: i64, is_running: bool, now: Timestamp) -> bool {
+        let length = if is_running { RUNNING_SECONDS } else { GRACE_SECONDS };
+        match self.graces.iter().filter(|began| *began + length > due).collect::<Vec<_>>()[..] {
+            [only] => now.seconds < only + length,
+            [second, first] => now.seconds < second + length && second - first < SECOND_CHANCE_SECONDS,
+            _ => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Whether a backup due at minute 1000 is excused at each look: (minute, boot, minutes awake, minutes asleep).
+    fn excused<const N: usize>(looks: [(i64, u8, i64, i64); N]) -> [bool; N] {
+        let mut own = Awake {
+            clocks: Some(Clocks { boot: Some("0".into()), ..Clocks::default() }),
+            ..Awake::default()
+        };
+        looks.map(|(minute, boot, awake, asleep)| {
+            let now = Timestamp { seconds: minute * 60, nanos: 0 };
+            own.see(
+                Clocks {
+                    boot: Some(boot.to_string()),
+                    awake_seconds: awake * 60,
+                    asleep_seconds: asleep * 60,
+                },
+                now,
+            );
+            own.excuses(1000 * 60, false, now)
+        })
+    }
+
+    #[test]
+    fn a_boot_or_a_wake_gives_an_hour_and_staying_up_gives_nothing() {
+        assert_eq!(excused([(5000, 1, 1, 0), (5059, 1, 60, 0), (5061, 1, 62, 0)]), [true, true, false]);
+        assert_eq!(excused([(5000, 0, 30, 4970), (5061, 0, 91, 4970)]), [true, false]);
+        assert_eq!(excused([(5000, 0, 5000, 0), (9000, 1, 180, 0)]), [false, false]);
+    }
+
+    #[test]
+    fn a_machine_that_keeps_restarting_runs_out_of_excuses() {
+        let often = excused([1, 2, 3, 4, 5].map(|boot| (5000 + 30 * i64::from(boot), boot, 1, 0)));
+        assert_eq!(often, [true, true, true, true, false]);
+        assert_eq!(excused([(5000, 1, 1, 0), (6440, 2, 1, 0)]), [true, false]);
+    }
+}

@@ -1,0 +1,68 @@
+//! Notices by its size that a database has lost most of its contents: in a job's dump, a script's dump, or its own file.
+
+use std::collections::{BTreeMap, HashMap};
+
+use engine::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
+use engine::sources::catalogue::EntryRecord;
+use engine::sources::list::join;
+use engine::sys::error::show_path;
+use engine::sys::stat::FileKind;
+use engine::text::format;
+
+use crate::health::change::names::{is_database, is_dump};
+
+/// A dump must have had this many bytes, or it was little more than its schema, and shrink by this factor.
+const DUMP: (u64, u64) = (64 << 10, 4);
+/// A database's file also shrinks when it is vacuumed.
+const DATABASE: (u64, u64) = (1 << 20, 20);
+/// With fewer digits, a name has no date.
+const DATE_MIN_DIGITS: usize = 6;
+
+/// The size of each database's whole dump.
+pub fn sizes(attachments: &[Attachment]) -> BTreeMap<String, u64> {
+    // A base backup does not list its files.
+    let is_dump = |one: &&Attachment| {
+        one.kind == KIND_DATABASE
+            && one.fault.is_none()
+            && one.engine().is_some_and(|engine| !engine.is_base_backup())
+    };
+    let size = |dump: &Attachment| (dump.name.clone(), dump.files.iter().map(|file| file.bytes).sum());
+    attachments.iter().filter(is_dump).map(size).collect()
+}
+
+/// Describes a loss between the [`sizes`] of two backups.
+pub fn shrunk(before: &BTreeMap<String, u64>, now: &BTreeMap<String, u64>) -> Option<String> {
+    now.iter().find_map(|(name, bytes)| {
+        Some(format!("the dump of {name} {}", fall(*before.get(name)?, *bytes, DUMP)?))
+    })
+}
+
+/// Describes a loss among the files of `folder`. A dated dump is compared with the smallest of its series.
+pub fn shrunk_in<'a>(
+    folder: &[u8],
+    olds: impl Iterator<Item = EntryRecord<'a>>,
+    news: impl Iterator<Item = EntryRecord<'a>>,
+) -> Option<String> {
+    let is_watched =
+        |one: &EntryRecord<'_>| one.key.is(FileKind::File) && (is_dump(one.name) || is_database(one.name));
+    let mut smallest: HashMap<Vec<u8>, u64> = HashMap::new();
+    for was in olds.filter(is_watched) {
+        let bytes = smallest.entry(series(was.name)).or_insert(u64::MAX);
+        *bytes = was.key.size().min(*bytes);
+    }
+    news.filter(is_watched).find_map(|is| {
+        let limits = if is_dump(is.name) { DUMP } else { DATABASE };
+        let fall = fall(*smallest.get(&series(is.name))?, is.key.size(), limits)?;
+        Some(format!("{} {fall}", show_path(&join(folder, is.name))))
+    })
+}
+
+fn series(name: &[u8]) -> Vec<u8> {
+    let (digits, rest): (Vec<u8>, Vec<u8>) = name.iter().partition(|byte| byte.is_ascii_digit());
+    if is_dump(name) && digits.len() >= DATE_MIN_DIGITS { rest } else { name.to_vec() }
+}
+
+fn fall(was: u64, bytes: u64, (min_bytes, factor): (u64, u64)) -> Option<String> {
+    (was >= min_bytes && bytes < was / factor)
+        .then(|| format!("shrank from {} to {}", format::size(was), format::size(bytes)))
+}

@@ -1,0 +1,152 @@
+//! What a job remembers of destroyed contents from one backup to the next: one file in the state directory.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use engine::backup::prepare::Catalogues;
+use engine::base::ids::SnapshotId;
+use engine::base::time::Timestamp;
+use engine::repo::snapshot::{Snapshot, Suspicion};
+use engine::sys::error::SysResult;
+use engine::sys::file::{read_json, write_json};
+use engine::text::format;
+use serde::{Deserialize, Serialize};
+
+use crate::health::acknowledged::Acknowledged;
+use crate::health::change::compare::Comparison;
+use crate::health::change::{dumps, of_files, of_opaque};
+use crate::health::record::Record;
+
+const FILE_MAX_BYTES: u64 = 4 << 20;
+/// Files that turn into noise a few at a time are added up over this time.
+const WINDOW: Duration = Duration::from_secs(14 * 86_400);
+
+/// A snapshot, and when it was finished.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Moment {
+    pub id: SnapshotId,
+    pub time: Timestamp,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct OpenLoss {
+    pub text: String,
+    pub sound: Moment,
+    /// The first snapshot that was marked for it.
+    pub marked: SnapshotId,
+    /// The last snapshot before an earlier loss that is not acknowledged either.
+    earlier: Option<Moment>,
+}
+
+/// A backup that found files turned into noise.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Noise {
+    time: Timestamp,
+    files: u64,
+    /// The snapshot before it; once it is told, the one that the alarm has named.
+    sound: Moment,
+    /// True if an alarm has counted them.
+    is_told: bool,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Trail {
+    /// The newest loss that nobody has acknowledged.
+    pub open: Option<OpenLoss>,
+    pub last: Option<Moment>,
+    /// The size of each database's last whole dump.
+    dumps: BTreeMap<String, u64>,
+    noise: Vec<Noise>,
+}
+
+impl Trail {
+    pub fn load(state: &Path, job: &str) -> Self {
+        let mut trail: Self = read_json(&path(state, job), FILE_MAX_BYTES).unwrap_or_default();
+        trail.open.take_if(|open| Acknowledged::load(state).has(&open.text));
+        trail
+    }
+
+    pub fn save(&self, state: &Path, job: &str) -> SysResult<()> {
+        write_json(&path(state, job), self)
+    }
+
+    /// Compares `snapshot` with the backup before it, and marks it. `before` has the job's earlier runs.
+    pub fn judge(
+        &mut self,
+        snapshot: &mut Snapshot,
+        catalogues: Option<Catalogues<'_>>,
+        before: Option<&Record>,
+    ) {
+        let (time, dumps) = (snapshot.time, dumps::sizes(&snapshot.attachments));
+        let (of_dumps, dump_bytes) = (
+            dumps::shrunk(&self.dumps, &dumps).map(|text| (Suspicion::Shrunk, text)),
+            dumps.values().sum::<u64>(),
+        );
+        self.dumps.extend(dumps);
+        // An earlier release has left no trail.
+        let parent = catalogues.as_ref().and_then(|(old, _)| old.description.snapshot);
+        let Some(last) =
+            self.last.or_else(|| Some(Moment { id: parent?, time: before?.done.as_ref()?.ended }))
+        else {
+            return;
+        };
+        self.noise.retain(|one| one.time.plus(WINDOW) > time || one.is_told && self.open.is_some());
+        let sum =
+            |is_told: bool| self.noise.iter().filter(|one| one.is_told == is_told).map(|one| one.files).sum();
+        let comparison = catalogues.map(|both| Comparison::of(snapshot, both));
+        let understood_bytes = dump_bytes + comparison.as_ref().map_or(0, |it| it.understood_bytes);
+        let (loss, files) =
+            comparison.map_or((None, 0), |it| of_files(snapshot, it, (sum(false), sum(true))));
+        self.noise.extend((files > 0).then_some(Noise { time, files, sound: last, is_told: false }));
+        let loss = loss.or(of_dumps).or_else(|| of_opaque(before?, &snapshot.statistics, understood_bytes));
+        if let Some((sign, text)) = loss {
+            let sound = self.start_of_noise(time).filter(|_| files > 0).unwrap_or(last);
+            self.open_loss(&text, sound, snapshot.id);
+            (snapshot.statistics.suspicion, snapshot.statistics.lost_after) = (Some(sign), Some(sound.time));
+        } else {
+            snapshot.statistics.lost_after = self.start_of_noise(time).map(|sound| sound.time);
+        }
+        snapshot.statistics.sound_until = self.before_all().map(|sound| sound.time);
+    }
+
+    /// The last snapshot before all that is suspected and not acknowledged.
+    fn before_all(&self) -> Option<Moment> {
+        let untold = self.noise.iter().find(|one| !one.is_told).map(|one| one.sound);
+        self.open.as_ref().map(|open| open.earlier.unwrap_or(open.sound)).or(untold)
+    }
+
+    /// The last snapshot before the encryption that goes on `now`.
+    fn start_of_noise(&self, now: Timestamp) -> Option<Moment> {
+        let recent = || self.noise.iter().filter(|one| one.time.plus(WINDOW) > now);
+        let open = self.open.as_ref().map(|open| open.sound);
+        // An attack may gather speed. But the two files that somebody has encrypted last week are not its start.
+        let untold = recent().rev().filter(|one| !one.is_told);
+        let first = untold.reduce(|later, one| if one.files * 4 >= later.files { one } else { later });
+        recent().find(|one| one.is_told && Some(one.sound) == open).or(first).map(|one| one.sound)
+    }
+
+    fn open_loss(&mut self, what: &str, sound: Moment, own: SnapshotId) {
+        let name = |one: Moment| format!("{}, of {}", one.id.short(), format::timestamp(one.time));
+        let before = format!("the last snapshot before it is {}", name(sound));
+        let (mut text, marked) = match self.open.as_ref().filter(|open| open.sound == sound) {
+            Some(open) => (format!("a loss goes on; {before}; in {}, {what}", own.short()), open.marked),
+            None => (format!("{what}; {before}"), own),
+        };
+        let earlier = self.before_all().filter(|earlier| earlier.time < sound.time);
+        // Somebody may acknowledge an attack that has not ended.
+        let noise = self.noise.first().map(|one| one.sound).filter(|first| first.time < sound.time);
+        text.extend(
+            earlier.or(noise).map(|one| format!("; other files were lost earlier, after {}", name(one))),
+        );
+        self.open = Some(OpenLoss { text, sound, marked, earlier });
+        for one in self.noise.iter_mut().filter(|one| !one.is_told) {
+            (one.is_told, one.sound) = (true, if one.sound.time < sound.time { one.sound } else { sound });
+        }
+    }
+}
+
+fn path(state: &Path, job: &str) -> PathBuf {
+    state.join("trails").join(format!("{}.json", &blake3::hash(job.as_bytes()).to_hex()[..32]))
+}

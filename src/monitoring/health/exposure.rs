@@ -1,0 +1,102 @@
+//! What a thief of this machine could do to a repository.
+//!
+//! The role of the key that is kept here decides what can be read. Deleting takes no key at all, so only the
+//! store can prevent it. `status` works without the repository, so backups note both in the state directory.
+
+use std::path::Path;
+use std::time::Duration;
+
+use engine::base::duration::spell;
+use engine::base::role::Role;
+use engine::sys::error::SysError;
+use engine::sys::file::{read_json, write_json};
+use serde::{Deserialize, Serialize};
+
+const FILE: &str = "exposure";
+const FILE_MAX_BYTES: u64 = 1 << 20;
+
+/// What the store does when this machine tries to delete backups.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Guard {
+    /// It obeys, like a directory.
+    Nothing,
+    /// That depends on a bucket's policy, which `setup` has not tried.
+    Unknown,
+    /// It refuses, but lets objects be replaced, and keeps no versions.
+    Overwrites,
+    /// It locks objects, but lets this machine's access key delete them all the same.
+    Bypassed,
+    /// It keeps what is deleted or replaced as versions, which this machine cannot delete.
+    Versions,
+    /// It refuses.
+    Refusal,
+    /// It keeps every object locked for this many seconds.
+    Locks(u64),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Exposure {
+    pub repository: String,
+    pub role: Role,
+    pub guard: Guard,
+    /// One sentence for people.
+    pub text: String,
+}
+
+impl Exposure {
+    pub fn new(repository: &str, role: Role, guard: Guard) -> Self {
+        let all = format!("the backups of all hosts in {repository}");
+        let reads = match role {
+            Role::Writer => format!("could not read any backups in {repository}"),
+            Role::Maintainer => format!("could see the file names in {all}"),
+            Role::Restorer => format!("could read {all}"),
+        };
+        let is_writer = role == Role::Writer;
+        let (yet, nor) = if is_writer { (", but could", ", nor") } else { (", and", ", but not") };
+        let deletes = match guard {
+            Guard::Nothing => format!("{yet} delete them"),
+            Guard::Unknown => format!("{yet} delete them unless the bucket's policy forbids it"),
+            Guard::Overwrites => format!("{yet} destroy them by overwriting"),
+            Guard::Bypassed => {
+                format!("{yet} delete them, because the locks do not hold against this access key")
+            }
+            Guard::Versions => {
+                format!("{nor} destroy them: the bucket keeps versions for `lifeboat recover`")
+            }
+            Guard::Refusal => format!("{nor} delete them"),
+            Guard::Locks(seconds) => {
+                format!("{nor} destroy them while they are locked ({})", spell(Duration::from_secs(seconds)))
+            }
+        };
+        let way = match (is_writer, matches!(guard, Guard::Refusal | Guard::Versions | Guard::Locks(_))) {
+            _ if guard == Guard::Overwrites => "; switch on the bucket's versioning: lifeboat man stores",
+            _ if guard == Guard::Bypassed => {
+                "; compliance mode, or a key with fewer rights, prevents that: lifeboat man stores"
+            }
+            (true, true) => "",
+            (true, false) => "; a store that refuses deletes prevents that: lifeboat man fleet",
+            (false, true) => "; a writer's key prevents the reading: lifeboat man fleet",
+            (false, false) => {
+                "; a writer's key and a store that refuses deletes prevent that: lifeboat man fleet"
+            }
+        };
+        let text = format!("A thief of this machine {reads}{deletes}{way}");
+        Self { repository: repository.to_owned(), role, guard, text }
+    }
+
+    /// What has been noted, for each repository.
+    pub fn list(state: &Path) -> Vec<Self> {
+        read_json(&state.join(FILE), FILE_MAX_BYTES).unwrap_or_default()
+    }
+
+    pub fn save(self, state: &Path) -> Result<(), SysError> {
+        let mut all = Self::list(state);
+        if all.contains(&self) {
+            return Ok(());
+        }
+        all.retain(|one| one.repository != self.repository);
+        all.push(self);
+        write_json(&state.join(FILE), &all)
+    }
+}

@@ -1,0 +1,296 @@
+//! Compares a job with its objectives. Each missed goal carries a message and a command to fix it.
+
+use std::time::Duration;
+
+use engine::base::time::Timestamp;
+use engine::text::escape::shell;
+use engine::text::figure;
+
+use crate::health::picture::{Goal, JobHealth, RepositoryHealth, ago, span};
+use crate::health::record::{Attempt, Record};
+use crate::health::seen::NO_JOB;
+use crate::notify::alarm::{Lapse, advice};
+use crate::notify::event::{Event, Outcome};
+
+const DAY_SECONDS: i64 = 86_400;
+
+impl Goal {
+    /// True if an alert is due. A task that has never run is reported only once it is overdue.
+    pub fn is_alarming(&self, now: Timestamp) -> bool {
+        self.is_missed && !self.is_excused && self.due.is_none_or(|due| now.seconds > due)
+    }
+
+    /// The problem's key. A failed task and an overdue one share a key, so they are resolved together.
+    pub fn key(&self) -> String {
+        key(&self.kind, &self.host, &self.name)
+    }
+
+    /// The event for a missed goal, or for one that is met again.
+    pub fn event(&self, now: Timestamp) -> Event {
+        let Goal { kind, name, host, is_missed, .. } = self;
+        let (outcome, how) = if *is_missed {
+            (Outcome::Missed, "misses its objective")
+        } else {
+            (Outcome::Ok, "meets its objective again")
+        };
+        let title = match self.recurrence.as_ref().filter(|_| *is_missed) {
+            Some((host, last, limit)) => {
+                let name = name.strip_prefix(&format!("{host}/")).unwrap_or(name).trim_end_matches('/');
+                Lapse { host, name: subject(name), noun: kind, last: *last, limit: Some(*limit) }.title(now)
+            }
+            None => format!("{host}: {kind} of {} {how}", subject(name)),
+        };
+        let mut event = Event::new(now, host, kind, outcome, name, title);
+        if *is_missed {
+            event.text = advice(&self.text, &self.command);
+        }
+        event.job = (self.is_of_job() && name != NO_JOB).then(|| name.clone());
+        event
+    }
+
+    /// True if the goal concerns a job rather than its repository.
+    pub fn is_of_job(&self) -> bool {
+        matches!(self.kind.as_str(), "backup" | "drill" | "recovery" | "wal")
+    }
+}
+
+/// What is backed up under the name `job`, for a sentence.
+pub fn subject(job: &str) -> &str {
+    if job == NO_JOB { "its data" } else { job }
+}
+
+/// The command that backs up a job of another host, there.
+pub fn remote_command(job: &JobHealth) -> String {
+    let command = match job.backed_up {
+        _ if job.job != NO_JOB => backup_command(&job.job),
+        Some(_) => "lifeboat backup PATH".into(),
+        None => "lifeboat setup --join FILE".into(),
+    };
+    format!("{command}  # on {}", job.host)
+}
+
+pub fn key(kind: &str, host: &str, name: &str) -> String {
+    format!("{kind}/{host}/{name}")
+}
+
+/// The command that backs up the job `name`. A name like `REPOSITORY/` stands for manual backups.
+pub fn backup_command(name: &str) -> String {
+    match name.strip_suffix('/') {
+        Some(repository) => format!("lifeboat backup PATH --repo {}", shell(repository)),
+        None => format!("lifeboat backup {}", shell(name)),
+    }
+}
+
+/// The command that runs a drill of the job `name`, or of a repository's manual backups.
+fn drill_command(name: &str) -> String {
+    match name.strip_suffix('/') {
+        Some(repository) => format!("lifeboat drill --repo {}", shell(repository)),
+        None => format!("lifeboat drill {}", shell(name)),
+    }
+}
+
+struct RecurringTask<'a> {
+    kind: &'a str,
+    name: String,
+    /// `host` runs the task; `of` is the host that owns the data.
+    host: &'a str,
+    of: &'a str,
+    every: Option<Duration>,
+    last: Option<Timestamp>,
+    /// Start of the first interval, used until the task has succeeded once.
+    since: Timestamp,
+    attempt: Option<&'a Attempt>,
+    command: String,
+}
+
+impl RecurringTask<'_> {
+    fn goal(self, noun: &str, now: Timestamp) -> Option<Goal> {
+        let every = i64::try_from(self.every?.as_secs()).unwrap_or(i64::MAX);
+        let due = self.last.unwrap_or(self.since).seconds.saturating_add(every);
+        // Without any backup there is nothing to restore, so the goal is missed from the start.
+        let is_missed = now.seconds > due || self.last.is_none() && self.kind == "backup";
+        let mut text = match self.last {
+            Some(last) => {
+                format!("the last {noun} is {} old; the limit is {}", ago(last, now), span(every))
+            }
+            None => format!("there is no {noun} yet; the limit is {}", span(every)),
+        };
+        if let Some(failed) = self.attempt.and_then(|attempt| attempt.complaint("attempt", now)) {
+            text.push_str(&format!("; {failed}"));
+        }
+        let recurrence = Some((self.of.to_owned(), self.last, self.every?));
+        let RecurringTask { kind, name, host, command, attempt, .. } = self;
+        let (kind, host, due) = (kind.to_owned(), host.to_owned(), Some(due));
+        let last_outcome = attempt.map(|attempt| attempt.outcome);
+        Some(Goal {
+            kind,
+            name,
+            host,
+            is_missed,
+            due,
+            text,
+            command,
+            recurrence,
+            last_outcome,
+            ..Goal::default()
+        })
+    }
+}
+
+/// The goal that the machine `here` does a task of this `kind` for `name` at least once in `every`.
+pub fn recurring(
+    (kind, name): (&str, &str),
+    every: Duration,
+    record: Option<&Record>,
+    here: &str,
+    now: Timestamp,
+) -> Option<Goal> {
+    let command = match kind {
+        "backup" => backup_command(name),
+        "drill" => drill_command(name),
+        "check" | "prune" | "replica-sync" | "lock-audit" | "lock-extend" => {
+            format!("lifeboat {} --repo {}", kind.replace('-', " "), shell(name))
+        }
+        "replica" => format!("lifeboat replica status --repo {}", shell(name)),
+        _ => "lifeboat man monitoring".into(),
+    };
+    let task = RecurringTask {
+        kind,
+        name: name.to_owned(),
+        host: here,
+        of: here,
+        every: Some(every),
+        last: record.and_then(Record::done_at),
+        since: record.map_or(now, |record| record.known_since),
+        attempt: record.and_then(|record| record.last.as_ref()),
+        command,
+    };
+    task.goal(kind, now)
+}
+
+/// The goals of `job` and its `repository`, as seen from the machine `here`.
+pub fn goals(job: &JobHealth, repository: &RepositoryHealth, here: &str, now: Timestamp) -> Vec<Goal> {
+    let wanted = &job.objectives;
+    let backup = RecurringTask {
+        kind: "backup",
+        name: job.job.clone(),
+        host: if job.is_remote { &job.host } else { here },
+        of: &job.host,
+        every: wanted.rpo,
+        last: job.backed_up,
+        since: job.known_since,
+        attempt: job.last_attempt.as_ref(),
+        command: if job.is_remote { remote_command(job) } else { backup_command(&job.job) },
+    };
+    // Evaluate as of `known_at`: another host may have made backups since that query.
+    let noun = if job.figures.lacks_source { "complete backup" } else { "backup" };
+    let mut backup = backup.goal(noun, job.known_at);
+    if let Some(goal) = backup.as_mut().filter(|goal| goal.is_missed && !goal.is_alarming(job.known_at)) {
+        goal.due = goal.due.max(Some(now.seconds));
+    }
+    let drill = RecurringTask {
+        kind: "drill",
+        name: job.title(),
+        host: here,
+        of: &job.host,
+        every: wanted.drill_every,
+        last: job.drilled,
+        since: job.known_since,
+        attempt: job.last_drill.as_ref(),
+        command: drill_command(&job.title()),
+    };
+    let own = [backup, drill.goal("successful drill", now), recovery(job, here)].into_iter().flatten();
+    if job.is_remote {
+        return own.map(|goal| Goal { other: Some((job.host.clone(), job.title())), ..goal }).collect();
+    }
+    own.chain(of_repository(job, repository, here, now).into_iter().flatten()).collect()
+}
+
+/// The goal that the view of other hosts is recent. `since` is when this machine began to watch them.
+pub fn of_view(repository: &RepositoryHealth, since: Timestamp, here: &str, now: Timestamp) -> Option<Goal> {
+    let task = RecurringTask {
+        kind: "refresh",
+        name: repository.repository.clone(),
+        host: here,
+        of: here,
+        every: repository.view_limit_seconds.map(Duration::from_secs),
+        last: repository.asked,
+        since,
+        attempt: None,
+        command: "lifeboat status --refresh".into(),
+    };
+    let goal = task.goal("view of the other hosts", now)?;
+    Some(Goal { is_missed: goal.is_missed || repository.asked.is_none(), ..goal })
+}
+
+fn recovery(job: &JobHealth, here: &str) -> Option<Goal> {
+    let limit = job.objectives.rto?.as_secs_f64();
+    let took = job.recovery_seconds?;
+    Some(Goal {
+        kind: "recovery".into(),
+        name: job.title(),
+        host: here.to_owned(),
+        is_missed: took > limit,
+        text: format!("the last drill took {}; the limit is {}", figure::time(took), figure::time(limit)),
+        command: drill_command(&job.title()),
+        ..Goal::default()
+    })
+}
+
+/// The goals that the objectives of `job` set for its repository.
+pub fn of_repository(
+    job: &JobHealth,
+    repository: &RepositoryHealth,
+    here: &str,
+    now: Timestamp,
+) -> [Option<Goal>; 4] {
+    let wanted = &job.objectives;
+    let name = &repository.repository;
+    let check = |data: &str, every, last, option: &str| RecurringTask {
+        kind: "check",
+        name: format!("{name}{data}"),
+        host: here,
+        of: here,
+        every,
+        last,
+        since: job.known_since,
+        attempt: repository.last_check.as_ref(),
+        command: format!("lifeboat check{option} --repo {}", shell(name)),
+    };
+    let checked = check("", wanted.check_every, repository.checked, "");
+    let read = check("/data", wanted.verified_within, repository.all_read_since, " --read-data");
+    let standing = |kind: &str, is_missed, text, command: &str| Goal {
+        kind: kind.to_owned(),
+        name: name.clone(),
+        host: here.to_owned(),
+        is_missed,
+        text,
+        command: format!("lifeboat {command} --repo {}", shell(name)),
+        ..Goal::default()
+    };
+    let replicas = wanted.replicas.zip(repository.complete_replicas()).map(|(limit, complete)| {
+        let stores = repository.replicas.as_ref().map_or(0, Vec::len).max(1) as u64;
+        let text = format!("{complete} of {stores} stores have everything; the objective is {limit}");
+        let mut goal = standing("replica", complete < limit, text, "replica sync");
+        if stores < limit {
+            goal.command = "lifeboat man replicas".into();
+        }
+        goal
+    });
+    let locks = wanted.lock_cover.map(|limit| {
+        let limit = i64::try_from(limit.as_secs()).unwrap_or(i64::MAX);
+        let left = repository.lock_expiry.map(|expiry| expiry.saturating_sub(now.seconds));
+        let text = match left {
+            Some(left) => {
+                format!("the first lock ends in {}; the limit is {}", span(left.max(0)), span(limit))
+            }
+            None => "it is not known when the first lock ends".to_owned(),
+        };
+        // Locks may have been renewed since the last audit.
+        let is_fresh =
+            repository.locks_audited.is_some_and(|audited| now.seconds - audited.seconds < DAY_SECONDS);
+        let command = if is_fresh { "lock extend" } else { "lock audit" };
+        standing("lock-audit", left.is_none_or(|left| left < limit), text, command)
+    });
+    [checked.goal("check", now), read.goal("reading of all packs", now), replicas, locks]
+}

@@ -1,0 +1,237 @@
+//! The archived log of databases: how far recoveries reach, its gaps, and how far the server is behind.
+//!
+//! Window and gaps are noted whenever this machine has the repository open: after a backup, and when it is
+//! queried. The lag needs no repository, and must be known when that is away: it is read from the server's
+//! own directory.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use database::cluster::backlog::dropped_after;
+use engine::base::error_kind::ErrorKind;
+use engine::base::time::{Clock as _, Timestamp};
+use engine::repo::open::Repository;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::repo::wal::base::{Span, has_window};
+use engine::repo::wal::error::WalError;
+use engine::repo::wal::local::waiting;
+use engine::repo::wal::log::Log;
+use engine::repo::wal::window;
+use engine::sys::clock::SystemClock;
+use engine::sys::error::SysError;
+use engine::sys::file::{read_json_files, remove_if_present, write_json};
+use engine::text::format;
+use serde::{Deserialize, Serialize};
+
+use crate::health::goals::{backup_command, remote_command};
+use crate::health::kind::Kind;
+use crate::health::picture::{Goal, JobHealth, LogHealth, Problem, ago, span};
+
+/// The kind of goals and events.
+pub const KIND: &str = "wal";
+const DIRECTORY: &str = "logs";
+const FILE_MAX_BYTES: u64 = 16 << 20;
+/// How long a finished segment may wait, unless an objective says otherwise.
+const LAG_DEFAULT: Duration = Duration::from_secs(15 * 60);
+
+/// What the state directory holds about one database.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Note {
+    pub health: LogHealth,
+    /// The server's data directory, if this machine has backed it up.
+    pub directory: Option<PathBuf>,
+    /// The base backups within the window, which a writer's key could not find in the repository.
+    pub bases: Vec<Span>,
+}
+
+impl Note {
+    pub fn list(state: &Path) -> Vec<Self> {
+        let mut all: Vec<Self> = read_json_files(&state.join(DIRECTORY), FILE_MAX_BYTES);
+        all.sort_by_key(Self::key);
+        all.dedup_by_key(|note| note.key());
+        all
+    }
+
+    pub fn key(&self) -> [String; 4] {
+        let LogHealth { repository, host, job, name, .. } = &self.health;
+        [repository, host, job, name].map(String::clone)
+    }
+
+    fn file(&self, state: &Path) -> PathBuf {
+        state.join(DIRECTORY).join(&blake3::hash(self.key().join("\0").as_bytes()).to_hex()[..32])
+    }
+
+    pub fn save(&self, state: &Path) -> Result<(), SysError> {
+        write_json(&self.file(state), self)
+    }
+
+    pub fn remove(&self, state: &Path) -> Result<(), SysError> {
+        remove_if_present(&self.file(state))
+    }
+
+    /// What was noted, with the lag at `now`.
+    pub fn at(mut self, now: Timestamp) -> LogHealth {
+        let dir = self.directory.map(|directory| directory.join("pg_wal"));
+        let Some((names, dir)) = dir.and_then(|dir| Some((waiting(&dir).ok()?, dir))) else {
+            return self.health;
+        };
+        // The repository takes ten minutes to tell such a gap from segments that are on their way.
+        if self.health.gaps.is_empty() {
+            self.health.gaps.extend(self.bases.first().and_then(|base| dropped_after(&dir, base)));
+        }
+        if let Some(name) = self.bases.last().and_then(|base| dropped_after(&dir, base)) {
+            self.health.is_broken = true;
+            self.health.flaw =
+                Some(format!("has a gap up to {name}, because more than `waiting_wal_limit` was waiting"));
+        }
+        let since =
+            |name: &String| dir.join(format!("archive_status/{name}.ready")).metadata().ok()?.modified().ok();
+        let oldest = names.iter().filter_map(since).min().map_or(now, Timestamp::from);
+        let lag_seconds = Some(u64::try_from(now.seconds - oldest.seconds).unwrap_or(0));
+        LogHealth { waiting: Some(names.len() as u64), lag_seconds, ..self.health }
+    }
+}
+
+impl LogHealth {
+    pub fn is_of(&self, job: &JobHealth) -> bool {
+        (&self.repository, &self.host, &self.job) == (&job.repository, &job.host, &job.job)
+    }
+
+    /// The goal that the present can be recovered, as seen from the machine `here`.
+    pub fn goal(&self, job: &JobHealth, here: &str) -> Goal {
+        let limit = job.objectives.log_lag.unwrap_or(LAG_DEFAULT).as_secs();
+        let (name, lag) = (&self.name, self.lag_seconds.unwrap_or(0));
+        let (text, command) = if let Some(fault) = self.archiver_fault.as_ref().filter(|_| !self.is_broken) {
+            (format!("{name}: {fault}"), "lifeboat wal setup --apply".to_owned())
+        } else if self.is_broken && lag <= limit {
+            let flaw = self.flaw.clone().unwrap_or_else(|| format!("lacks {}", self.gaps.join(", ")));
+            let text = format!("the WAL of {name} {flaw}, and nothing after that can be recovered");
+            (text, if job.is_remote { remote_command(job) } else { backup_command(&job.job) })
+        } else {
+            let count = format::counted(self.waiting.unwrap_or(0), "segment waits", "segments wait");
+            let (lag, limit) = (span(lag as i64), span(limit as i64));
+            let text =
+                format!("the WAL of {name} is {lag} behind ({count} to be archived); the limit is {limit}");
+            let flaw = self.flaw.iter().filter(|_| self.is_broken);
+            (flaw.fold(text, |text, flaw| format!("{text}, and it {flaw}")), "lifeboat wal setup".to_owned())
+        };
+        Goal {
+            kind: KIND.into(),
+            name: job.title(),
+            host: here.to_owned(),
+            is_missed: self.is_broken || lag > limit || self.archiver_fault.is_some(),
+            text,
+            command,
+            other: job.is_remote.then(|| (job.host.clone(), job.title())),
+            ..Goal::default()
+        }
+    }
+
+    /// Two timelines in use; or a gap that a newer base backup leads past, which leaves the window with time.
+    pub fn problem(&self, job: &JobHealth) -> Option<Problem> {
+        let (name, own) = (&self.name, self.timeline);
+        let text = match (self.rival_timeline, self.gaps.first().filter(|_| !self.is_broken)) {
+            (Some(other), _) => format!(
+                "the WAL of {name} has the timelines {own} and {other}, and a recovery would ask which is meant; \
+                 a backup of the server in use settles that"
+            ),
+            (None, first) => {
+                format!("the WAL of {name} lacks {}: some earlier moments cannot be recovered", first?)
+            }
+        };
+        let problem = Problem::new(&job.title(), text, "lifeboat wal list".into())
+            .of_kind(Kind::LogArchive)
+            .for_a_person();
+        Some(Problem { host: job.is_remote.then(|| job.host.clone()), ..problem })
+    }
+
+    /// One sentence about window, gaps and lag.
+    pub fn sentence(&self, now: Timestamp) -> String {
+        let whose = format!("{}/{}/{}", self.host, self.job, self.name);
+        let window = match self.from.zip(self.until) {
+            Some((from, until)) => {
+                format!("from {} to {}", format::timestamp(from), format::timestamp(until))
+            }
+            None => "to no moment".to_owned(),
+        };
+        let gaps = format::counted(self.gaps.len() as u64, "gap", "gaps");
+        let lag = self.lag_seconds.map(|lag| format!("; archiving is {} behind", span(lag as i64)));
+        let asked = ago(self.asked, now);
+        format!(
+            "{whose} can be recovered {window}, with {gaps}, as seen {asked} ago{}",
+            lag.unwrap_or_default()
+        )
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum LogError {
+    #[error(transparent)]
+    Log(#[from] WalError),
+    #[error(transparent)]
+    Note(#[from] SysError),
+}
+
+impl LogError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            LogError::Log(error) => error.kind(),
+            LogError::Note(error) => error.kind(),
+        }
+    }
+}
+
+pub fn new_note(title: &str, (host, job): (&str, &str), name: &str) -> Note {
+    let (job, name, host, repository) = (job.into(), name.into(), host.into(), title.into());
+    Note { health: LogHealth { job, name, host, repository, ..LogHealth::default() }, ..Note::default() }
+}
+
+/// Looks at the log that the bases of `note` belong to, and saves what is found.
+pub fn look(mut note: Note, repository: &Repository, state: &Path) -> Result<(), LogError> {
+    let (Some(newest), now) = (note.bases.last().copied(), SystemClock.now()) else { return Ok(()) };
+    note.bases.retain(|base| base.system == newest.system);
+    // Read before the listing: whatever the server counts as archived must be there, and at once.
+    let archived = Log::marks(note.directory.as_deref(), &newest);
+    let log = Log::load(repository, newest.system)?.judged(repository)?.with_lines_of(&note.bases);
+    let log = log.with_marks(archived.clone());
+    let mut reach = window::reach(&log, &note.bases, now);
+    reach.gaps.retain(|(gap, _)| gap.is_settled(now));
+    let needed = window::needed(&log, &note.bases, now);
+    note.bases.retain(|base| *base == newest || needed.iter().any(|one| one.bases.contains(base)));
+    note.health = LogHealth {
+        asked: now,
+        timeline: reach.timeline,
+        rival_timeline: reach.rival,
+        flaw: reach.gaps.iter().find(|(_, is_passed)| !is_passed).map(|(gap, _)| gap.describe()),
+        from: reach.from,
+        until: reach.until,
+        is_broken: reach.gaps.iter().any(|(_, is_passed)| !is_passed),
+        gaps: reach.gaps.into_iter().map(|(gap, _)| gap.name).collect(),
+        ..note.health
+    };
+    if let Some(lost) = archived.into_iter().find(|name| !log.has(name)) {
+        note.health.is_broken = true;
+        if !note.health.gaps.contains(&lost) {
+            note.health.gaps.push(lost);
+        }
+    }
+    Ok(note.save(state)?)
+}
+
+/// Notes the base backups among the `attachments` of a backup that `host` has just made for `job`.
+pub fn after_backup(
+    state: &Path,
+    (repository, title): (&Repository, &str),
+    (host, job): (&str, &str),
+    attachments: &[Attachment],
+) -> Result<(), LogError> {
+    for dump in attachments.iter().filter(|dump| has_window(dump)) {
+        let Some(span) = Span::of(dump, SystemClock.now()) else { continue };
+        let new = new_note(title, (host, job), &dump.name);
+        let mut note = Note::list(state).into_iter().find(|known| known.key() == new.key()).unwrap_or(new);
+        note.directory = dump.details.get("data_directory").map(Into::into);
+        note.bases.push(span);
+        look(note, repository, state)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,133 @@
+//! One line of output for Nagios and everything that runs its plugins: Icinga, Naemon, Checkmk.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use engine::text::{escape, format};
+
+use crate::health::overview::{Subjects, hosts};
+use crate::health::picture::{Health, JobHealth, Problem, ago};
+
+/// With more jobs of other hosts than this, the line has no figures of theirs: agents cut long lines.
+const REMOTE_FIGURES_MAX: usize = 10;
+
+/// The state of a service; its number is the exit status.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum State {
+    Ok,
+    Warning,
+    Critical,
+    Unknown,
+}
+
+impl State {
+    fn as_str(self) -> &'static str {
+        ["OK", "WARNING", "CRITICAL", "UNKNOWN"][self as usize]
+    }
+}
+
+/// Age limits for the newest backup, set independently of the objectives.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Limits {
+    pub warning: Option<Duration>,
+    pub critical: Option<Duration>,
+}
+
+/// The overall state and the output line covering all jobs.
+pub fn check(health: &Health, limits: Limits) -> (State, String) {
+    let (hosts, subjects) = (hosts(health), Subjects::of(health));
+    let is_fleet = hosts.iter().any(|host| host.name != health.host);
+    let finding = |problem: &Problem| Finding {
+        state: if problem.is_critical { State::Critical } else { State::Warning },
+        host: subjects.host(problem).to_owned(),
+        text: format!(
+            "{}: {}",
+            if is_fleet { subjects.title(problem) } else { problem.about.clone() },
+            problem.text
+        ),
+    };
+    let mut found: Vec<Finding> = health.problems.iter().map(finding).collect();
+    found.extend(health.jobs.iter().filter_map(|job| over_limit(job, limits, health)));
+    found.sort_by_key(|one| Reverse(one.state));
+    let state = found.first().map_or(State::Ok, |worst| worst.state);
+    if health.jobs.is_empty() && found.is_empty() {
+        return (State::Unknown, line(State::Unknown, "there is no job to check"));
+    }
+    let mut sentences: Vec<String> = found.iter().map(|one| one.text.clone()).collect();
+    if hosts.len() > 1 {
+        // The names come first, so that they are left if the line is cut.
+        let names: BTreeSet<&str> = found.iter().map(|one| one.host.as_str()).collect();
+        let all = format::counted(hosts.len() as u64, "host", "hosts");
+        sentences.insert(
+            0,
+            match names.len() {
+                0 => format!("{all}, no problem"),
+                count => format!("{count} of {all}: {}", Vec::from_iter(names).join(", ")),
+            },
+        );
+    } else if found.is_empty() {
+        let each = |job: &JobHealth| {
+            let when = job.backed_up.map_or("never".into(), |time| format!("{} ago", ago(time, health.time)));
+            format!("{} backed up {when}", job.title())
+        };
+        sentences = health.jobs.iter().map(each).collect();
+    }
+    (state, format!("{} | {}", line(state, &sentences.join("; ")), figures(health, limits)))
+}
+
+struct Finding {
+    state: State,
+    host: String,
+    text: String,
+}
+
+/// The age of the job's newest backup in seconds, when that was last known.
+fn age(job: &JobHealth) -> Option<u64> {
+    Some((job.known_at.seconds - job.backed_up?.seconds).max(0).unsigned_abs())
+}
+
+fn over_limit(job: &JobHealth, limits: Limits, health: &Health) -> Option<Finding> {
+    let is_over =
+        |limit: Option<Duration>| limit.is_some_and(|limit| age(job).is_none_or(|age| age > limit.as_secs()));
+    let state = match (is_over(limits.critical), is_over(limits.warning)) {
+        (true, _) => State::Critical,
+        (_, true) => State::Warning,
+        _ => return None,
+    };
+    let text = match job.backed_up {
+        Some(time) => format!("{}: the last backup is {} old", job.title(), ago(time, health.time)),
+        None => format!("{}: there is no backup yet", job.title()),
+    };
+    Some(Finding { state, host: job.host.clone(), text })
+}
+
+/// The performance data.
+fn figures(health: &Health, limits: Limits) -> String {
+    let has_room = health.jobs.iter().filter(|job| job.is_remote).count() <= REMOTE_FIGURES_MAX;
+    let data = health.jobs.iter().filter(|job| has_room || !job.is_remote).flat_map(|job| {
+        let limit =
+            |limit: Option<Duration>| limit.map(|limit| limit.as_secs().to_string()).unwrap_or_default();
+        let (warning, critical) = (limit(limits.warning), limit(limits.critical.or(job.objectives.rpo)));
+        let name =
+            if job.host == health.host { job.job.clone() } else { format!("{}@{}", job.job, job.host) };
+        let name = label(&name);
+        let age = age(job).map(|age| format!("'{name} age'={age}s;{warning};{critical};0"));
+        let size = job.figures.source_bytes.map(|bytes| format!("'{name} size'={bytes}B;;;0"));
+        age.into_iter().chain(size)
+    });
+    let mended: u64 = health.repositories.iter().map(|one| one.mended_objects).sum();
+    data.chain([format!("mended={mended};;;0"), format!("problems={};;;0", health.problems.len())])
+        .collect::<Vec<_>>()
+        .join(" ")
+}
+
+/// A name for performance data, which has no way to escape its separators.
+fn label(name: &str) -> String {
+    escape::text(name).replace(['\'', '=', '|'], "_")
+}
+
+/// One line without `|`, which would start the performance data.
+pub fn line(state: State, text: &str) -> String {
+    format!("LIFEBOAT {} - {}", state.as_str(), escape::text(text).replace('|', "/"))
+}

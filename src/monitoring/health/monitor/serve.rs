@@ -1,0 +1,61 @@
+//! Serves the metrics for Prometheus, computed anew for each request.
+//!
+//! The calling thread only computes; `web` talks to the clients, so a slow one holds up nobody.
+
+use std::io;
+use std::net::{SocketAddr, TcpListener};
+use std::thread;
+
+use crossbeam_channel::{Sender, unbounded};
+use engine::base::monitor::Interrupt;
+use hyper::body::Incoming;
+use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::{Method, Request, StatusCode};
+use support::web::{self, Answer};
+use tokio::sync::oneshot;
+
+/// Where a request waits for the metrics, or for the reason why there are none.
+type Waiting = oneshot::Sender<Result<String, String>>;
+
+/// Serves the output of `make` at /metrics until it is interrupted; `ready` gets the address.
+pub fn serve(
+    address: SocketAddr,
+    content_type: &'static str,
+    interrupt: &Interrupt,
+    ready: impl FnOnce(SocketAddr),
+    mut make: impl FnMut() -> Result<String, String>,
+) -> io::Result<()> {
+    let listener = TcpListener::bind(address)?;
+    ready(listener.local_addr()?);
+    let (ask, asked) = unbounded::<Waiting>();
+    let interrupt = interrupt.clone();
+    let server = thread::spawn(move || {
+        web::serve(listener, &interrupt, move |request| answer(request, content_type, ask.clone()))
+    });
+    while let Ok(first) = asked.recv() {
+        // All who are waiting get the same answer, so many requests cost no more than one.
+        let waiting: Vec<Waiting> = asked.try_iter().chain([first]).collect();
+        let made = make();
+        // A client may have gone.
+        waiting.into_iter().for_each(|one| drop(one.send(made.clone())));
+    }
+    server.join().unwrap_or_else(|_| Err(io::Error::other("the server has failed")))
+}
+
+async fn answer(request: Request<Incoming>, content_type: &'static str, ask: Sender<Waiting>) -> Answer {
+    let (status, body) = if request.method() == Method::GET && request.uri().path() == "/metrics" {
+        let (waiting, made) = oneshot::channel();
+        // If this fails, so does the wait.
+        let _ = ask.send(waiting);
+        match made.await.unwrap_or_else(|error| Err(error.to_string())) {
+            Ok(metrics) => (StatusCode::OK, metrics),
+            Err(why) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{why}\n")),
+        }
+    } else {
+        (StatusCode::NOT_FOUND, "the metrics are at /metrics\n".to_owned())
+    };
+    let mut response = Answer::new(body.into());
+    *response.status_mut() = status;
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    response
+}

@@ -1,0 +1,56 @@
+//! The configured objectives: how old data may get, how long a recovery may take, how often drills are due.
+
+use std::time::Duration;
+
+use serde::{Serialize, Serializer};
+use support::keys;
+use support::schema::Kind;
+
+keys! {
+    /// `[objectives]`, or the objectives of a job.
+    #[derive(PartialEq, Eq, Serialize)]
+    pub struct Objectives {
+        /// How old the newest backup may get (recovery point objective), such as "26h" for a nightly one.
+        rpo: Option<Duration> => #[serde(serialize_with = "seconds", rename(serialize = "rpo_seconds"))],
+        /// How long a recovery may take (recovery time objective); drills are measured by it.
+        rto: Option<Duration> => #[serde(serialize_with = "seconds", rename(serialize = "rto_seconds"))],
+        /// How much time may lie between two successful drills.
+        drill_every: Option<Duration>
+            => #[serde(serialize_with = "seconds", rename(serialize = "drill_every_seconds"))],
+        /// How much time may lie between two checks of the repository.
+        check_every: Option<Duration>
+            => #[serde(serialize_with = "seconds", rename(serialize = "check_every_seconds"))],
+        /// The time within which checks read every pack: with --read-data, or with all parts of
+        /// --read-data-subset n/m.
+        verified_within: Option<Duration>
+            => #[serde(serialize_with = "seconds", rename(serialize = "verified_within_seconds"))],
+        /// How many stores must have everything.
+        replicas: Option<u64> = Kind::Integer(1, 100),
+        /// How long a finished segment of a database's log may wait to be archived (default: "15m").
+        log_lag: Option<Duration>
+            => #[serde(serialize_with = "seconds", rename(serialize = "log_lag_seconds"))],
+        /// How long locked objects must stay so at least.
+        lock_cover: Option<Duration>
+            => #[serde(serialize_with = "seconds", rename(serialize = "lock_cover_seconds"))],
+    }
+}
+
+impl Objectives {
+    /// Fills in missing values from `general`.
+    pub fn or(&self, general: &Self) -> Self {
+        Self {
+            rpo: self.rpo.or(general.rpo),
+            rto: self.rto.or(general.rto),
+            drill_every: self.drill_every.or(general.drill_every),
+            check_every: self.check_every.or(general.check_every),
+            verified_within: self.verified_within.or(general.verified_within),
+            replicas: self.replicas.or(general.replicas),
+            log_lag: self.log_lag.or(general.log_lag),
+            lock_cover: self.lock_cover.or(general.lock_cover),
+        }
+    }
+}
+
+fn seconds<S: Serializer>(duration: &Option<Duration>, serializer: S) -> Result<S::Ok, S::Error> {
+    duration.map(|duration| duration.as_secs()).serialize(serializer)
+}

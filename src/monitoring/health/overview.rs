@@ -1,0 +1,140 @@
+//! The state of all backups by host, the worst first, and in one sentence: for pages, digests and monitors.
+
+use std::collections::BTreeMap;
+
+use engine::text::figure::Tone;
+use engine::text::format;
+use serde::Serialize;
+
+use crate::health::kind::Kind;
+use crate::health::picture::{Health, JobHealth, Problem};
+
+/// A sentence names at most this many hosts.
+const NAMED_MAX: usize = 5;
+
+#[derive(Debug, Default)]
+pub struct Host<'a> {
+    pub name: &'a str,
+    pub jobs: Vec<&'a JobHealth>,
+    /// The critical ones first.
+    pub problems: Vec<&'a Problem>,
+    /// True if what is known of it comes from a view that is out of date.
+    pub is_unknown: bool,
+}
+
+impl Host<'_> {
+    pub fn tone(&self) -> Tone {
+        match self.problems.first() {
+            Some(problem) if problem.is_critical => Tone::Bad,
+            Some(_) => Tone::Warn,
+            None if self.is_unknown || self.jobs.iter().all(|job| job.goals.is_empty()) => Tone::Dim,
+            None => Tone::Good,
+        }
+    }
+}
+
+/// Tells whom problems are about.
+pub struct Subjects<'a> {
+    here: &'a str,
+    jobs: BTreeMap<String, &'a JobHealth>,
+}
+
+impl<'a> Subjects<'a> {
+    pub fn of(health: &'a Health) -> Self {
+        Self { here: &health.host, jobs: health.jobs.iter().map(|job| (job.title(), job)).collect() }
+    }
+
+    pub fn job(&self, problem: &Problem) -> Option<&'a JobHealth> {
+        self.jobs.get(&problem.about).copied().filter(|_| problem.kind.is_of_job())
+    }
+
+    /// The host of its job. Problems of repositories belong to this machine, which looks after them.
+    pub fn host(&self, problem: &'a Problem) -> &'a str {
+        problem.host.as_deref().or(self.job(problem).map(|job| job.host.as_str())).unwrap_or(self.here)
+    }
+
+    /// What it is about, with its host.
+    pub fn title(&self, problem: &'a Problem) -> String {
+        let about = &problem.about;
+        if problem.host.is_some() { about.clone() } else { format!("{}/{about}", self.host(problem)) }
+    }
+}
+
+/// Every host that has a job or a problem: the worst first, then by name.
+pub fn hosts(health: &Health) -> Vec<Host<'_>> {
+    let stale: Vec<&Problem> = health.problems.iter().filter(|one| one.kind == Kind::ViewStale).collect();
+    let is_stale = |job: &JobHealth| {
+        stale.iter().any(|one| one.about == job.repository || health.repository(&one.about).is_none())
+    };
+    let mut hosts: BTreeMap<&str, Host<'_>> = BTreeMap::new();
+    for job in &health.jobs {
+        let host = hosts.entry(&job.host).or_default();
+        host.jobs.push(job);
+        host.is_unknown |= job.is_remote && is_stale(job);
+    }
+    let subjects = Subjects::of(health);
+    for problem in &health.problems {
+        hosts.entry(subjects.host(problem)).or_default().problems.push(problem);
+    }
+    let mut hosts: Vec<Host<'_>> = hosts.into_iter().map(|(name, host)| Host { name, ..host }).collect();
+    hosts.iter_mut().for_each(|host| host.problems.sort_by_key(|problem| !problem.is_critical));
+    hosts.sort_by_cached_key(|host| {
+        // So that web2 comes before web10.
+        let stem = host.name.trim_end_matches(|c: char| c.is_ascii_digit());
+        (host.tone(), stem, host.name.len())
+    });
+    hosts
+}
+
+/// The verdict on all hosts, in a few words.
+pub fn verdict(health: &Health, hosts: &[Host<'_>]) -> (Tone, String) {
+    let count = |tone: Tone| hosts.iter().filter(|host| host.tone() == tone).count();
+    let some = |count: usize, one: &str, many: &str| match hosts {
+        [only] => format!("{} {one}", only.name),
+        _ if count == hosts.len() => format!("All {} hosts {many}", format::count(count as u64)),
+        _ => format!("{count} of {} hosts {}", hosts.len(), if count == 1 { one } else { many }),
+    };
+    if hosts.iter().any(|host| host.is_unknown) {
+        let tone = if count(Tone::Bad) > 0 { Tone::Bad } else { Tone::Warn };
+        return (tone, Kind::ViewStale.names().2.into());
+    }
+    match (count(Tone::Bad), count(Tone::Warn), count(Tone::Good)) {
+        (0, 0, _) if health.jobs.is_empty() => (Tone::Dim, "Nothing has been backed up".into()),
+        (0, 0, 0) => (Tone::Dim, "No objectives are set".into()),
+        (0, 0, good) => (Tone::Good, some(good, "is protected", "are protected")),
+        (0, warned, _) => (Tone::Warn, some(warned, "needs attention", "need attention")),
+        (bad, ..) => (Tone::Bad, some(bad, "is at risk", "are at risk")),
+    }
+}
+
+/// The hosts of this `tone`: `db1, web2 and 3 more`; `None` if there are none.
+pub fn names(hosts: &[Host<'_>], tone: Tone) -> Option<String> {
+    let all: Vec<&str> = hosts.iter().filter(|host| host.tone() == tone).map(|host| host.name).collect();
+    let (named, others) = all.split_at(all.len().min(NAMED_MAX));
+    let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    (!all.is_empty()).then(|| format!("{}{more}", named.join(", ")))
+}
+
+/// The document of `status --json`, which Zabbix gets too.
+pub fn document(health: &Health) -> impl Serialize {
+    #[derive(Serialize)]
+    struct Row<'a> {
+        host: &'a str,
+        /// 2 if it has a critical problem, 1 if it has another, else 0.
+        level: u8,
+        text: String,
+    }
+    #[derive(Serialize)]
+    struct Document<'a> {
+        #[serde(flatten)]
+        health: &'a Health,
+        hosts: Vec<Row<'a>>,
+    }
+    let rows = hosts(health).into_iter().map(|host| {
+        let texts: Vec<String> =
+            host.problems.iter().map(|one| format!("{}: {}", one.about, one.text)).collect();
+        let level = host.problems.first().map_or(0, |worst| 1 + u8::from(worst.is_critical));
+        Row { host: host.name, level, text: texts.join("; ") }
+    });
+    Document { health, hosts: rows.collect() }
+}

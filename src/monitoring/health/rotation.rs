@@ -1,0 +1,221 @@
+//! What this machine has seen of the disks that take turns at one address, and what `status` makes of it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use engine::base::time::Timestamp;
+use engine::repo::config::RepositoryId;
+use engine::repo::config::disk::{DiskId, DiskLabel};
+use engine::text::escape::shell;
+use serde::{Deserialize, Serialize};
+
+use crate::health::kind::Kind;
+use crate::health::picture::{DiskHealth, Problem, ago, span};
+
+/// How the names of disks begin, unless they are those of a replica.
+pub const STEM: &str = "disk";
+/// The name of the disk that has no label.
+pub const FIRST: &str = "disk-1";
+/// The default of `swap_within`, which lets a monthly swap be a week late.
+const SWAP_WITHIN: Duration = Duration::from_secs(40 * 86_400);
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Disk {
+    pub id: DiskId,
+    pub name: String,
+    /// True after `disk remove`.
+    pub is_removed: bool,
+    /// When it last received a backup or a copy, and lacked nothing.
+    pub backed_up: Option<Timestamp>,
+    /// When the newest complete snapshot of each `HOST/JOB` on it began. Empty for a replica.
+    pub newest: BTreeMap<String, Timestamp>,
+    pub slots: BTreeSet<String>,
+    /// The digest of the configuration that was published on it.
+    pub published: Option<String>,
+    pub checked: Option<Timestamp>,
+    pub is_damaged: bool,
+    /// Of a replica: the objects that its last check left damaged. A check with another disk finds them sound.
+    pub suspects: BTreeSet<String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Rotation {
+    pub repository: Option<RepositoryId>,
+    /// In the order in which they were last seen.
+    pub disks: Vec<Disk>,
+    /// When the last of them took its place.
+    pub since: Timestamp,
+    /// True once a disk has come back. Until then, a new one may only have replaced a broken one.
+    pub has_turned: bool,
+}
+
+impl Rotation {
+    /// Notes that the disk `label` of `repository` is there `now`.
+    pub fn arrive(&mut self, repository: RepositoryId, label: DiskLabel, now: Timestamp) -> &mut Disk {
+        if self.repository != Some(repository) {
+            *self = Self { repository: Some(repository), ..Self::default() };
+        }
+        if self.disks.last().is_none_or(|last| last.id != label.id) {
+            let known = self.disks.extract_if(.., |disk| disk.id == label.id).next();
+            (self.since, self.has_turned) = (now, self.has_turned || known.is_some());
+            let name = if self.named(&label.name).is_some() { self.free_name(STEM) } else { label.name };
+            self.disks.push(known.unwrap_or(Disk { id: label.id, name, ..Disk::default() }));
+        }
+        let last = self.disks.len() - 1;
+        &mut self.disks[last]
+    }
+
+    pub fn named(&self, name: &str) -> Option<&Disk> {
+        self.in_use().find(|disk| disk.name == name)
+    }
+
+    /// A name with a higher number than any so far.
+    pub fn free_name(&self, stem: &str) -> String {
+        let numbers = self
+            .disks
+            .iter()
+            .filter_map(|disk| disk.name.strip_prefix(stem)?.strip_prefix('-')?.parse().ok());
+        format!("{stem}-{}", numbers.fold(self.disks.len(), usize::max).saturating_add(1))
+    }
+
+    pub fn in_use(&self) -> impl Iterator<Item = &Disk> {
+        self.disks.iter().filter(|disk| !disk.is_removed)
+    }
+
+    pub fn away(&self) -> impl Iterator<Item = &Disk> {
+        self.in_use().filter(|disk| Some(*disk) != self.disks.last())
+    }
+
+    /// The disk that has the newest backup, if that is away.
+    pub fn newer(&self) -> Option<&Disk> {
+        let here = self.disks.last()?;
+        self.away().max_by_key(|disk| disk.backed_up).filter(|disk| disk.backed_up > here.backed_up)
+    }
+
+    /// Whether the last backup of `HOST/JOB` has gone to another disk than the one that is here.
+    pub fn has_moved(&self, job: &str) -> bool {
+        self.disks
+            .last()
+            .is_some_and(|here| self.disks.iter().any(|disk| disk.newest.get(job) > here.newest.get(job)))
+    }
+
+    /// When the newest backup of `HOST/JOB` began that can be had, where runs and queries say `known`. A query sees only the
+    /// connected disk, and a run may have gone to one that is lost.
+    pub fn backed_up(&self, job: &str, known: Option<Timestamp>, now: Timestamp) -> Option<Timestamp> {
+        let newest = |is_removed: bool| {
+            let disks = self.disks.iter().filter(|disk| disk.is_removed == is_removed);
+            disks.filter_map(|disk| disk.newest.get(job).copied()).filter(|time| *time <= now).max()
+        };
+        known.filter(|_| known > newest(true)).max(newest(false))
+    }
+
+    /// The disk to connect next.
+    fn due(&self) -> Option<&Disk> {
+        self.away().min_by_key(|disk| disk.backed_up)
+    }
+}
+
+/// The disks at one address of a repository.
+#[derive(Clone, Debug)]
+pub struct Turns {
+    /// The repository's title.
+    pub repository: String,
+    pub replica: Option<String>,
+    /// True for a replica that is no mirror.
+    pub is_required: bool,
+    /// The name under which `rotation` is noted.
+    pub location: String,
+    pub swap_within: Option<Duration>,
+    pub rotation: Rotation,
+}
+
+impl Turns {
+    /// False for an address with one disk that stays, and for a replica whose disk has only been replaced.
+    pub fn matters(&self) -> bool {
+        self.rotation.in_use().count() > 1
+            || self.swap_within.is_some() && !self.is_required
+            || self.replica.is_none() && self.rotation.disks.iter().any(|disk| disk.is_removed)
+    }
+
+    /// The disks in use, by name.
+    pub fn rows(&self) -> Vec<DiskHealth> {
+        let here = self.rotation.disks.last();
+        let row = |disk: &Disk| DiskHealth {
+            name: disk.name.clone(),
+            repository: self.repository.clone(),
+            replica: self.replica.clone(),
+            backed_up: disk.backed_up,
+            checked: disk.checked,
+            is_in_use: Some(disk) == here,
+            is_due: Some(disk) == self.rotation.due(),
+            is_damaged: disk.is_damaged,
+            has_old_keys: here
+                .is_some_and(|here| !disk.slots.is_empty() && !here.slots.is_subset(&disk.slots)),
+        };
+        let mut rows: Vec<DiskHealth> = self.rotation.in_use().map(row).collect();
+        rows.sort_by(|one, other| one.name.cmp(&other.name));
+        rows
+    }
+
+    /// Damage that the check of another disk would hide, unless it `is_told` anyway; or else a swap that is overdue.
+    pub fn problem(&self, is_told: bool, now: Timestamp) -> Option<Problem> {
+        let Self { rotation, repository, .. } = self;
+        let (text, command) = match rotation.in_use().find(|disk| disk.is_damaged && !is_told) {
+            Some(disk) => (
+                format!("the last check of {} found damage; connect it, and check again", disk.name),
+                "check",
+            ),
+            None => {
+                let limit = self.swap_within.or(rotation.has_turned.then_some(SWAP_WITHIN))?;
+                let due = rotation.due().filter(|_| !limit.is_zero() && rotation.since.plus(limit) < now)?;
+                let (age, limit) = (ago(rotation.since, now), span(limit.as_secs() as i64));
+                (
+                    format!(
+                        "the disks have not been swapped for {age}; the limit is {limit}; connect {}",
+                        due.name
+                    ),
+                    "disk list",
+                )
+            }
+        };
+        let command = format!("lifeboat {command} --repo {}", shell(repository));
+        Some(Problem::new(repository, text, command).of_kind(Kind::DiskDue))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use engine::base::time::Timestamp;
+    use engine::repo::config::RepositoryId;
+    use engine::repo::config::disk::{DiskId, DiskLabel};
+
+    use super::{Rotation, Turns};
+
+    /// The problem on `day`, after each of `disks` has had one day.
+    fn problem(disks: &[u8], day: i64) -> Option<String> {
+        let (time, mut rotation) =
+            (|day: i64| Timestamp { seconds: day * 86_400, nanos: 0 }, Rotation::default());
+        for (disk, day) in disks.iter().zip(0..) {
+            let label = DiskLabel { id: DiskId([*disk; 8]), name: format!("disk-{disk}") };
+            rotation.arrive(RepositoryId([1; 16]), label, time(day)).backed_up = Some(time(day));
+        }
+        let turns = Turns {
+            repository: "main".into(),
+            replica: None,
+            is_required: false,
+            location: String::new(),
+            swap_within: None,
+            rotation,
+        };
+        Some(turns.problem(false, time(day))?.text)
+    }
+
+    #[test]
+    fn only_disks_that_have_taken_turns_ask_for_the_oldest() {
+        assert_eq!(problem(&[1, 2], 400), None);
+        assert_eq!(problem(&[1, 2, 3, 1], 40), None);
+        assert!(problem(&[1, 2, 3, 1], 45).unwrap().ends_with("connect disk-2"));
+    }
+}

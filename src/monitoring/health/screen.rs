@@ -1,0 +1,224 @@
+//! The state of all backups on one terminal screen.
+
+use engine::base::time::Timestamp;
+use engine::text::style::Style;
+use engine::text::table::{Shrink, Table};
+use engine::text::{escape, format};
+use unicode_width::UnicodeWidthStr as _;
+
+use crate::health::picture::DiskHealth;
+use crate::health::picture::{Health, JobHealth, Problem, ago, span, title};
+use crate::health::roster::State;
+
+/// The number of columns to assume if the terminal's width is unknown.
+const WIDTH_DEFAULT: usize = 80;
+/// How many jobs a remark names.
+const NAMED_MAX: usize = 10;
+
+pub fn screen(health: &Health, width: Option<usize>, style: Style) -> String {
+    let mut text = String::new();
+    if !health.jobs.is_empty() {
+        text.push_str(&jobs(health).render(width, style));
+        text.push('\n');
+    }
+    if !health.disks.is_empty() {
+        text.push_str(&format!("{}\n", disks(&health.disks, health.time).render(width, style)));
+    }
+    for log in &health.logs {
+        let sentence = escape::text(&log.sentence(health.time)).into_owned();
+        text.push_str(&format!("{}\n\n", wrap(&sentence, width.unwrap_or(WIDTH_DEFAULT), 0)));
+    }
+    text.push_str(&problems(&health.problems, width, style));
+    let remarks = remarks(health, width.unwrap_or(WIDTH_DEFAULT));
+    if !remarks.is_empty() {
+        text.push_str(&format!("{remarks}\n"));
+    }
+    let verdict = match (health.jobs.is_empty(), health.has_objectives, health.is_met) {
+        (_, _, true) if health.problems.iter().any(|problem| problem.is_critical) => {
+            style.red("Damage was found.")
+        }
+        (true, _, true) if !health.resting.is_empty() => "No job is watched.".to_owned(),
+        (true, _, true) => "Nothing has been backed up, and the configuration has no jobs.".to_owned(),
+        (_, false, _) => {
+            "No objectives are set: [objectives] in lifeboat.toml says how old a backup may get.".into()
+        }
+        (_, _, true) if !health.problems.is_empty() => {
+            "The objectives are met; the items above still need attention.".into()
+        }
+        (_, _, true) => style.green("All objectives are met."),
+        (_, _, false) => {
+            let count = health.goals().iter().filter(|goal| goal.is_missed).count() as u64;
+            style.red(&format!("{} missed.", format::counted(count, "objective is", "objectives are")))
+        }
+    };
+    text.push_str(&format!("{verdict}\n{}\n", style.dim(&knowledge(health))));
+    for exposure in &health.exposures {
+        let line = escape::text(&exposure.text).into_owned();
+        text.push_str(&format!("{}\n", width.map_or(line.clone(), |width| wrap(&line, width, 0))));
+    }
+    text
+}
+
+/// What is worth knowing about other hosts, and no alarm: pauses, and jobs that no retention policy covers.
+fn remarks(health: &Health, width: usize) -> String {
+    let named = |mut names: Vec<String>| {
+        let more = names.len().saturating_sub(NAMED_MAX);
+        names.truncate(NAMED_MAX);
+        names.extend((more > 0).then(|| format!("and {more} more")));
+        wrap(&escape::text(&names.join(", ")), width, 32)
+    };
+    let mut text = String::new();
+    let paused = health.resting.iter().filter(|one| one.rest.state == State::Paused);
+    let paused: Vec<String> =
+        paused.map(|one| format!("{} ({})", title(&one.host, &one.job), one.rest)).collect();
+    if !paused.is_empty() {
+        text.push_str(&format!("No alarms are raised for {}\n", named(paused)));
+    }
+    let grows = |job: &&JobHealth| job.snapshots.is_some_and(|count| count > 0) && job.retention.is_none();
+    let uncovered: Vec<String> = health.jobs.iter().filter(grows).map(JobHealth::title).collect();
+    if !uncovered.is_empty() {
+        text.push_str(&format!(
+            "No retention policy here covers {}\n    lifeboat man fleet\n",
+            named(uncovered)
+        ));
+    }
+    text
+}
+
+/// A sentence that says where the data came from and how old it is.
+pub fn knowledge(health: &Health) -> String {
+    let oldest = health.repositories.iter().map(|one| one.asked).min().flatten();
+    match oldest {
+        Some(asked) if (0..=1).contains(&(health.time.seconds - asked.seconds)) => {
+            "The repository was queried just now.".into()
+        }
+        Some(asked) => {
+            format!(
+                "From this machine's records; the repository was last queried {} ago.",
+                ago(asked, health.time)
+            )
+        }
+        None => "From this machine's records alone; --refresh queries the repository as well.".into(),
+    }
+}
+
+pub fn disks(disks: &[DiskHealth], now: Timestamp) -> Table {
+    let since = |time: Option<Timestamp>| time.map_or("-".to_owned(), |time| ago(time, now));
+    let mut table = Table::of("DISK  OF  AGE  CHECKED  STATE…");
+    for disk in disks {
+        let of = disk
+            .replica
+            .as_ref()
+            .map_or(disk.repository.clone(), |replica| format!("{}/{replica}", disk.repository));
+        table.row([disk.name.clone(), of, since(disk.backed_up), since(disk.checked), disk.state()]);
+    }
+    table
+}
+
+fn jobs(health: &Health) -> Table {
+    let has_hosts = health.jobs.iter().any(|job| job.host != health.host);
+    let mut table = Table::new().words("", Shrink::Never).words("JOB", Shrink::End);
+    if has_hosts {
+        table = table.words("HOST", Shrink::End);
+    }
+    table = table
+        .words("AGE / LIMIT", Shrink::Never)
+        .numbers("SIZE")
+        .numbers("GROWTH")
+        .words("CHECKED", Shrink::Never)
+        .words("DRILLED", Shrink::Never)
+        .words("COPIES", Shrink::Never);
+    let has_policies = health.jobs.iter().any(|job| job.retention.is_some());
+    if has_policies {
+        table = table.words("KEPT", Shrink::End);
+    }
+    for job in &health.jobs {
+        let mark = if job.figures.suspicion.is_some() || job.goals.iter().any(|goal| goal.is_missed) {
+            "!"
+        } else {
+            " "
+        };
+        let host = has_hosts.then(|| job.host.clone());
+        let cells = [mark.to_owned(), job.job.clone()].into_iter().chain(host);
+        table.row(cells.chain(cells_of(job, health)).chain(has_policies.then(|| kept(job))));
+    }
+    table
+}
+
+/// How many snapshots another host's job has, and whose policy keeps them.
+pub fn kept(job: &JobHealth) -> String {
+    match (job.snapshots, &job.retention) {
+        (Some(count), Some(policy)) => format!("{count} (policy: {policy})"),
+        (Some(count), None) => format!("{count}, no policy"),
+        (None, _) => String::new(),
+    }
+}
+
+/// A job's table cells, shared by the terminal screen and the HTML page.
+pub fn cells_of(job: &JobHealth, health: &Health) -> [String; 6] {
+    let since = |time: Option<Timestamp>| time.map_or("never".to_owned(), |time| ago(time, health.time));
+    let backup = match job.objectives.rpo {
+        Some(rpo) if job.backed_up.is_some() => {
+            format!("{} / {}", since(job.backed_up), span(rpo.as_secs() as i64))
+        }
+        _ => since(job.backed_up),
+    };
+    let growth = job.growth_bytes.map(|bytes| {
+        let sign = if bytes < 0 { "-" } else { "+" };
+        format!("{sign}{}", format::size(bytes.unsigned_abs()))
+    });
+    let repository = health.repository(&job.repository);
+    let copies = repository.and_then(|one| {
+        let all = one.replicas.as_ref()?.len().max(1);
+        Some(format!("{} of {all}", one.complete_replicas()?))
+    });
+    let drilled = match job.drilled.and(job.recovery_seconds) {
+        Some(took) => format!("{} (took {})", since(job.drilled), span((took as i64).max(1))),
+        None => since(job.drilled),
+    };
+    let drilled =
+        if job.booted.is_some() { format!("{drilled}; booted {}", since(job.booted)) } else { drilled };
+    [
+        backup,
+        job.figures.source_bytes.map(format::size).unwrap_or_default(),
+        growth.unwrap_or_default(),
+        since(repository.and_then(|one| one.checked)),
+        drilled,
+        copies.unwrap_or_default(),
+    ]
+}
+
+pub fn problems(problems: &[Problem], width: Option<usize>, style: Style) -> String {
+    let mut text = String::new();
+    for problem in problems {
+        let about = escape::text(&problem.about);
+        let about = if problem.is_critical { style.red(&about) } else { style.yellow(&about) };
+        let said =
+            wrap(&escape::text(&problem.text), width.unwrap_or(WIDTH_DEFAULT), problem.about.width() + 2);
+        text.push_str(&format!("{about}: {said}\n    {}\n", escape::text(&problem.command)));
+        text.extend(
+            problem.acknowledgement().map(|command| format!("  to close it: {}\n", escape::text(&command))),
+        );
+    }
+    if !text.is_empty() {
+        text.push('\n');
+    }
+    text
+}
+
+/// Wraps text between words; its first line begins at column `at`.
+fn wrap(text: &str, width: usize, mut at: usize) -> String {
+    let mut wrapped = String::new();
+    for word in text.split(' ') {
+        if at + word.width() > width && at > 2 {
+            wrapped.truncate(wrapped.trim_end().len());
+            wrapped.push_str("\n  ");
+            at = 2;
+        }
+        wrapped.push_str(word);
+        wrapped.push(' ');
+        at += word.width() + 1;
+    }
+    wrapped.truncate(wrapped.trim_end().len());
+    wrapped
+}

@@ -1,0 +1,294 @@
+//! Code shared by all channels. The channels themselves are in the submodules.
+//!
+//! A channel converts a `Message` to its service's format, sends it once, and returns a `Verdict`. The caller
+//! decides whether to retry, based on the verdict and on whether the service deduplicates messages.
+
+pub mod chat;
+pub mod email;
+pub mod incident;
+pub mod local;
+pub mod ntfy;
+pub mod ping;
+pub mod sms;
+pub mod traces;
+pub mod url;
+pub mod webhook;
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use engine::base::secret::SecretText;
+use engine::base::time::Timestamp;
+use engine::sys::http::{HttpAnswer, HttpClient, HttpError, HttpOptions, HttpRequest};
+use serde::Serialize;
+
+use crate::notify::event::{Action, Event};
+use crate::notify::model::{Channel, ChannelKind, Contact, SecretSource};
+use crate::notify::template::Words;
+
+/// Maximum characters quoted from a response.
+const QUOTE_MAX_CHARS: usize = 200;
+
+/// The result of one attempt.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// The message was accepted; the service may have returned an id.
+    Delivered(Option<String>),
+    /// The message can be retried, after the given delay if the receiver specified one.
+    Later(Option<Duration>, String),
+    /// The message will never be accepted.
+    Refused(String),
+    /// The receiver accepts no more messages from this channel as currently configured.
+    Gone(String),
+    /// The message may or may not have been accepted.
+    InDoubt(String),
+    /// Only the addresses in `reached` have the message. The others may be tried again unless `is_final`.
+    Partly { reached: Vec<String>, why: String, is_final: bool },
+}
+
+impl Verdict {
+    /// What went wrong; `None` if the message was accepted.
+    pub fn trouble(&self) -> Option<&str> {
+        match self {
+            Verdict::Delivered(_) => None,
+            Verdict::Later(_, why)
+            | Verdict::Refused(why)
+            | Verdict::Gone(why)
+            | Verdict::InDoubt(why)
+            | Verdict::Partly { why, .. } => Some(why),
+        }
+    }
+}
+
+pub trait Secrets: Sync {
+    /// Reads a secret; errors never contain it.
+    fn read(&self, source: &SecretSource) -> Result<SecretText, String>;
+}
+
+/// A message for a channel.
+#[derive(Clone, Debug)]
+pub struct Message<'a> {
+    pub event: &'a Event,
+    /// The earlier event that first reported the problem, if any.
+    pub trigger: Option<&'a Event>,
+    /// Whether the message reports a problem, resolves one, or neither.
+    pub action: Action,
+    pub words: Words,
+    /// An idempotency key: unique to this message, and unchanged across retries.
+    pub key: String,
+    /// The key of the message that reported the problem to the same recipient.
+    pub answers: Option<&'a str>,
+    /// The URL for acknowledging the event, if any.
+    pub ack_url: Option<String>,
+    /// The secret that authenticates an acknowledgement.
+    pub token: &'a str,
+    /// The recipient, if it is a person.
+    pub contact: Option<&'a Contact>,
+    /// The channel's addresses that an earlier attempt has reached.
+    pub reached: &'a [String],
+    pub check_down: Option<ping::CheckDown>,
+    pub now: Timestamp,
+}
+
+/// The machine-readable form of an event: `lifeboat.event/1`.
+#[derive(Serialize)]
+pub struct EventDocument<'a> {
+    schema: &'static str,
+    #[serde(flatten)]
+    event: &'a Event,
+    action: &'static str,
+    message_id: &'a str,
+    subject: &'a str,
+    body: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    triggered_by: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ack_url: Option<&'a str>,
+}
+
+impl Message<'_> {
+    /// The problem's key, limited to `max_bytes`. A longer key is truncated and suffixed with its hash.
+    pub fn problem_key(&self, max_bytes: usize) -> String {
+        let key = &self.event.key;
+        if key.len() <= max_bytes {
+            return key.clone();
+        }
+        let hash = blake3::hash(key.as_bytes()).to_hex();
+        let room = max_bytes.saturating_sub(33);
+        let end = (0..=room).rev().find(|at| key.is_char_boundary(*at)).unwrap_or(0);
+        format!("{}-{}", &key[..end], &hash[..32])
+    }
+
+    /// The link or command that acknowledges the event; `None` if no acknowledgement is expected.
+    pub fn acknowledgement(&self) -> Option<String> {
+        let command = || format!("lifeboat notify ack {}", self.event.id);
+        // A question's links already include one for acknowledging.
+        let is_awaited = self.action == Action::Trigger && self.event.links.is_empty();
+        self.ack_url.clone().or_else(|| is_awaited.then(command)).map(|how| format!("Acknowledge: {how}"))
+    }
+
+    /// The title followed by the body text.
+    pub fn whole(&self) -> String {
+        if self.words.text.is_empty() {
+            self.words.title.clone()
+        } else {
+            format!("{}\n\n{}", self.words.title, self.words.text)
+        }
+    }
+
+    /// The event in machine-readable form.
+    pub fn document(&self) -> EventDocument<'_> {
+        EventDocument {
+            schema: "lifeboat.event/1",
+            event: self.event,
+            action: self.action.as_str(),
+            message_id: &self.key,
+            subject: &self.words.title,
+            body: &self.words.text,
+            triggered_by: self.trigger.map(|event| event.id.as_str()),
+            ack_url: self.ack_url.as_deref(),
+        }
+    }
+
+    /// The event's details by name, plus its host, id and job.
+    pub fn facts(&self) -> BTreeMap<String, String> {
+        let mut facts = self.event.details.clone();
+        facts.insert("host".into(), self.event.host.clone());
+        facts.insert("event".into(), self.event.id.to_string());
+        facts.extend(self.event.job.clone().map(|job| ("job".to_owned(), job)));
+        facts
+    }
+}
+
+/// Truncates text to at most `max` units, measured by `width`; a truncated text ends in an ellipsis.
+pub fn cut(text: &str, max: usize, width: impl Fn(char) -> usize) -> String {
+    if text.chars().map(&width).sum::<usize>() <= max {
+        return text.to_owned();
+    }
+    let room = max.saturating_sub(width('…'));
+    let mut taken = 0;
+    let kept = text.chars().take_while(|c| {
+        taken += width(*c);
+        taken <= room
+    });
+    kept.chain(['…']).collect()
+}
+
+/// Truncates `text` to `max` characters.
+pub fn cut_chars(text: &str, max: usize) -> String {
+    cut(text, max, |_| 1)
+}
+
+/// Truncates `text` to `max` UTF-16 units.
+pub fn cut_utf16(text: &str, max: usize) -> String {
+    cut(text, max, char::len_utf16)
+}
+
+/// Truncates `text` to `max` bytes of UTF-8.
+pub fn cut_bytes(text: &str, max: usize) -> String {
+    cut(text, max, char::len_utf8)
+}
+
+/// The context of an attempt.
+pub struct Attempt<'a> {
+    pub channel: &'a Channel,
+    pub secrets: &'a dyn Secrets,
+    /// The timeout for this attempt.
+    pub limit: Duration,
+}
+
+impl Attempt<'_> {
+    /// Sends the message once.
+    pub fn send(&self, message: &Message<'_>) -> Verdict {
+        let sent = match &self.channel.kind {
+            ChannelKind::Email { .. } => email::send(self, message),
+            ChannelKind::Twilio { .. } => sms::send(self, message),
+            ChannelKind::Slack { url } => chat::slack(self, url, message),
+            ChannelKind::Teams { url } => chat::teams(self, url, message),
+            ChannelKind::Discord { url } => chat::discord(self, url, message),
+            ChannelKind::Telegram { .. } => chat::telegram(self, message),
+            ChannelKind::PagerDuty { url, key } => incident::pagerduty(self, url, key, message),
+            ChannelKind::Opsgenie { url, key } => incident::opsgenie(self, url, key, message),
+            ChannelKind::Ntfy { .. } => ntfy::send(self, message),
+            ChannelKind::Webhook { .. } => webhook::send(self, message),
+            ChannelKind::Healthchecks { url } => ping::send(self, url, message),
+            ChannelKind::OpenTelemetry { url, token } => traces::send(self, url, token.as_ref(), message),
+            ChannelKind::Command { program } => local::command(self, program, message),
+            ChannelKind::Journald { socket } => Ok(local::journald(socket, message)),
+            ChannelKind::Syslog { socket, facility } => Ok(local::syslog(socket, *facility, message)),
+        };
+        sent.unwrap_or_else(|verdict| verdict)
+    }
+
+    /// Reads a secret. Failures are treated as temporary: a credential may be mid-rotation, or a password
+    /// manager locked.
+    pub fn secret(&self, source: &SecretSource) -> Result<SecretText, Verdict> {
+        // Spaces around an address or a token can only come from pasting.
+        self.password(source).map(|secret| secret.trimmed().unwrap_or(secret))
+    }
+
+    /// Reads a secret that may begin or end with a space.
+    pub fn password(&self, source: &SecretSource) -> Result<SecretText, Verdict> {
+        self.secrets.read(source).map_err(|why| Verdict::Later(None, why))
+    }
+
+    /// Reads a base URL and strips trailing slashes.
+    pub fn base(&self, source: &SecretSource) -> Result<String, Verdict> {
+        Ok(self.secret(source)?.expose().trim_end_matches('/').to_owned())
+    }
+
+    /// Sends a request; the caller interprets the response.
+    pub fn ask(&self, request: &HttpRequest) -> Result<HttpAnswer, Verdict> {
+        let proxy = self.channel.proxy.as_ref().map(|source| self.secret(source)).transpose()?;
+        let options = HttpOptions {
+            connect_limit: self.limit.min(Duration::from_secs(10)),
+            total_limit: self.limit,
+            answer_max_bytes: 64 << 10,
+            ca_file: self.channel.ca_file.clone(),
+            proxy: proxy.map(|proxy| proxy.expose().to_owned()),
+            redirects: 0,
+        };
+        let failed = |error: HttpError| match &error {
+            HttpError::Request { .. } => Verdict::Refused(error.to_string()),
+            _ if error.is_in_doubt() => Verdict::InDoubt(error.to_string()),
+            _ => Verdict::Later(None, error.to_string()),
+        };
+        HttpClient::new(options).and_then(|client| client.send(request)).map_err(failed)
+    }
+}
+
+/// The default handling of HTTP statuses: 2xx is success; 408, 425, 429 and 5xx are retried; 3xx and other
+/// 4xx are permanent failures.
+pub fn judge(answer: &HttpAnswer, now: Timestamp) -> Verdict {
+    let why = response_text(answer);
+    match answer.status {
+        200..=299 => Verdict::Delivered(None),
+        408 | 425 | 429 | 500..=599 => Verdict::Later(answer.retry_after(now.seconds), why),
+        _ => Verdict::Refused(why),
+    }
+}
+
+/// The response's status and the start of its body, on one line.
+pub fn response_text(answer: &HttpAnswer) -> String {
+    let text = answer.text();
+    let line: String = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let line: String = line.chars().filter(|c| !c.is_control()).collect();
+    if line.is_empty() {
+        format!("answered {}", answer.status)
+    } else {
+        format!("answered {}: {}", answer.status, cut_chars(&line, QUOTE_MAX_CHARS))
+    }
+}
+
+pub fn json(request: HttpRequest, body: &serde_json::Value) -> HttpRequest {
+    request.body("application/json", body.to_string().into_bytes())
+}
+
+/// The `authorization` header value for HTTP Basic authentication.
+pub fn basic(user: &str, password: &str) -> String {
+    use base64::Engine as _;
+    format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}")))
+}

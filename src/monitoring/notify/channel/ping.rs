@@ -1,0 +1,88 @@
+//! Healthchecks pings, sent when a job starts or ends, and for other messages.
+
+use engine::sys::http::HttpRequest;
+
+use crate::notify::channel::url::extended;
+use crate::notify::channel::{Attempt, Message, Verdict, cut_bytes, judge, response_text};
+use crate::notify::event::Outcome;
+use crate::notify::model::SecretSource;
+
+/// Maximum body size that servers keep, unless their `ping-body-limit` header says otherwise.
+const BODY_MAX_BYTES: usize = 100_000;
+
+const FLIP: &str =
+    "Nothing is mended. The check goes up for a moment, so that it can alert you of another problem.";
+
+/// A check that other problems keep down.
+#[derive(Clone, Debug)]
+pub struct CheckDown {
+    /// The title and the text of the newest.
+    pub words: String,
+    /// True if the problem at hand needs an alert of its own.
+    pub hides_news: bool,
+}
+
+/// Sends one ping. `rid` ties the start of a run to its end: both carry the run's id in `details.run`.
+pub fn send(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -> Result<Verdict, Verdict> {
+    let url = attempt.secret(url)?;
+    let event = message.event;
+    let lasting = message
+        .check_down
+        .as_ref()
+        .map(|down| &down.words)
+        .filter(|_| matches!(event.outcome, Outcome::Ok | Outcome::Degraded));
+    let reason = lasting.map(|words| format!("{words}\n\nThat keeps this check down, although:\n"));
+    let body = reason.unwrap_or_default() + &message.whole();
+    let what = match event.outcome {
+        _ if lasting.is_some() || event.is_lasting => "/fail",
+        Outcome::Started => "/start",
+        Outcome::Ok => "",
+        // A notice is only logged, and counts as neither success nor failure.
+        Outcome::Notice => "/log",
+        Outcome::Degraded => "",
+        Outcome::Partial | Outcome::Failed | Outcome::Missed | Outcome::Damage => "/fail",
+    };
+    if what == "/fail" && lasting.is_none() && message.check_down.as_ref().is_some_and(|down| down.hides_news)
+    {
+        let up = HttpRequest::new("POST", extended(url.expose(), "", None));
+        attempt.ask(&up.body("text/plain; charset=utf-8", FLIP))?;
+    }
+    let rid = event.details.get("run").filter(|run| is_uuid(run));
+    let rid = rid.map(|rid| format!("rid={rid}"));
+    let request = HttpRequest::new("POST", extended(url.expose(), what, rid.as_deref()))
+        .body("text/plain; charset=utf-8", cut_bytes(&body, BODY_MAX_BYTES));
+    let answer = attempt.ask(&request)?;
+    Ok(match answer.status {
+        409 => Verdict::Refused(format!("{}: several checks have this slug", response_text(&answer))),
+        // For an unknown check, servers return 200 with this text.
+        200 if answer.text().contains("(not found)") => Verdict::Refused("there is no such check".into()),
+        200 if answer.text().contains("(rate limited)") => Verdict::Later(None, "rate limited".into()),
+        _ => judge(&answer, message.now),
+    })
+}
+
+fn is_uuid(text: &str) -> bool {
+    text.len() == 36
+        && text.bytes().enumerate().all(|(at, byte)| match at {
+            8 | 13 | 18 | 23 => byte == b'-',
+            _ => byte.is_ascii_hexdigit(),
+        })
+}
+
+/// A new id for a run, as a random UUID (RFC 9562, version 4).
+pub fn run_id() -> String {
+    let mut bytes: [u8; 16] = engine::crypto::derive::random_bytes();
+    bytes[6] = bytes[6] & 0x0f | 0x40;
+    bytes[8] = bytes[8] & 0x3f | 0x80;
+    let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+    format!("{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..])
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn run_ids_are_uuids() {
+        let id = super::run_id();
+        assert!(super::is_uuid(&id) && id.as_bytes()[14] == b'4', "{id}");
+    }
+}

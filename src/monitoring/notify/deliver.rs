@@ -1,0 +1,453 @@
+//! Delivers the messages that are due, trying each channel in turn until one works.
+//!
+//! Before a message is sent, a claim is written durably to its entry; afterwards the result replaces the
+//! claim. If the claiming process has died, the message may or may not have been sent. It is then resent if
+//! the channel deduplicates; otherwise it is flagged and the next channel is used. Several processes may
+//! deliver from one outbox at the same time.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::sync::PoisonError;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use engine::base::hex::percent;
+use engine::base::time::Timestamp;
+use engine::sys::parallel::lock;
+use engine::sys::process;
+use engine::text::escape;
+
+use crate::notify::channel::{Attempt, Message, Verdict};
+use crate::notify::disabled::{Disabled, fingerprint};
+use crate::notify::entry::{Claim, Delivery, Entry, State};
+use crate::notify::error::NotifyError;
+use crate::notify::event::{Action, EventId, Outcome};
+use crate::notify::model::{Channel, ChannelKind, Contact};
+use crate::notify::notifier::Notifier;
+use crate::notify::route::seconds;
+use crate::notify::template::words;
+
+/// Maximum channels used concurrently.
+const LANES_MAX: usize = 8;
+/// A claim older than this is considered abandoned, even if a process with its PID exists.
+const CLAIM_MAX_SECONDS: i64 = 15 * 60;
+/// The longest retry delay that a channel may request before the next channel is used instead.
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(60);
+/// Maximum consecutive retry delays granted to one channel.
+const RETRY_DELAYS_MAX: u32 = 3;
+/// Delays between rounds through all channels, in seconds. The last value repeats.
+const BACK_OFF: [i64; 8] = [10, 30, 60, 120, 300, 900, 1800, 3600];
+/// No attempt is started if less time than this remains.
+const ATTEMPT_MIN: Duration = Duration::from_millis(500);
+
+/// The result of a round of deliveries.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Delivered {
+    pub delivered: usize,
+    /// Messages that no channel accepted.
+    pub failed: usize,
+    /// Messages that may or may not have arrived.
+    pub in_doubt: usize,
+    /// Messages that are still to be delivered.
+    pub pending: usize,
+    /// Human-readable descriptions of failures.
+    pub troubles: Vec<String>,
+}
+
+type Item = (EventId, usize);
+
+impl Notifier<'_> {
+    /// Delivers everything that is due, stopping after roughly `budget`.
+    pub fn deliver(&self, budget: Duration) -> Result<Delivered, NotifyError> {
+        let until = self.clock.elapsed() + budget;
+        let result = Mutex::new(Delivered::default());
+        // The second round delivers events and escalations that became due during the first.
+        for _ in 0..2 {
+            let lanes = Mutex::new(self.lanes()?);
+            let count = lock(&lanes).len().min(LANES_MAX);
+            if count == 0 {
+                break;
+            }
+            thread::scope(|scope| {
+                for _ in 0..count {
+                    scope.spawn(|| {
+                        while let Some((_, items)) = { lock(&lanes).pop_first() } {
+                            for item in items {
+                                self.try_channels(&item, until, &result);
+                            }
+                        }
+                    });
+                }
+            });
+            if self.clock.elapsed() >= until {
+                break;
+            }
+        }
+        let mut delivered = result.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let found = self.outbox.list()?;
+        let all = found.entries.iter().flat_map(|entry| &entry.deliveries);
+        delivered.pending = all.filter(|one| one.state == State::Pending).count();
+        for (_, why) in found.damaged {
+            delivered.troubles.push(why);
+        }
+        Ok(delivered)
+    }
+
+    /// Groups the due deliveries by channel. Each channel's messages are sent sequentially.
+    fn lanes(&self) -> Result<BTreeMap<String, Vec<Item>>, NotifyError> {
+        let now = self.now().seconds;
+        let mut lanes: BTreeMap<String, Vec<Item>> = BTreeMap::new();
+        for entry in self.outbox.list()?.entries {
+            for (index, one) in entry.deliveries.iter().enumerate() {
+                if one.state == State::Pending && one.due <= now {
+                    let first = one.route.iter().skip(one.next).find(|hop| hop.refused.is_none());
+                    let lane = first.map_or(String::new(), |hop| hop.channel.clone());
+                    lanes.entry(lane).or_default().push((entry.event.id.clone(), index));
+                }
+            }
+        }
+        Ok(lanes)
+    }
+
+    /// Tries one message's channels until one accepts it or all have failed for now.
+    fn try_channels(&self, item: &Item, until: Duration, result: &Mutex<Delivered>) {
+        loop {
+            let left = until.saturating_sub(self.clock.elapsed());
+            if left < ATTEMPT_MIN {
+                return;
+            }
+            let step = self.claim(item).and_then(|claimed| {
+                let Some((entry, hop)) = claimed else { return Ok(None) };
+                let verdict = self.attempt(&entry, item.1, hop, left);
+                self.record(item, hop, verdict).map(Some)
+            });
+            let mut result = lock(result);
+            match step {
+                Ok(Some(state)) => {
+                    match state.state {
+                        State::Delivered => result.delivered += 1,
+                        State::Failed => result.failed += 1,
+                        State::InDoubt => result.in_doubt += 1,
+                        State::Pending | State::Dropped => {}
+                    }
+                    if let Some(error) = state.error.as_ref().filter(|_| state.state != State::Delivered) {
+                        result.troubles.push(format!("{} was not notified {error}", state.recipient()));
+                    }
+                    if let Some(why) = state.left_out() {
+                        result.troubles.push(format!("{} did not reach everybody: {why}", state.recipient()));
+                    }
+                    if state.state != State::Pending || state.due > self.now().seconds {
+                        return;
+                    }
+                }
+                Ok(None) => return,
+                Err(error) => {
+                    result.troubles.push(error.to_string());
+                    return;
+                }
+            }
+        }
+    }
+
+    /// Claims a message for this process, and returns the channel to use; `None` if there is nothing to do.
+    fn claim(&self, item: &Item) -> Result<Option<(Entry, usize)>, NotifyError> {
+        let (id, index) = item;
+        let now = self.now();
+        let mut hop = None;
+        let lock = self.outbox.lock()?;
+        let mut entry = match self.outbox.load(id) {
+            Err(NotifyError::NoEvent(_)) => return Ok(None),
+            other => other?,
+        };
+        let waits = self.waits_for_trigger(&entry, *index)?;
+        let before = entry.clone();
+        let is_due = entry
+            .deliveries
+            .get(*index)
+            .is_some_and(|one| one.state == State::Pending && one.due <= now.seconds && !waits);
+        if is_due {
+            let drops = entry.event.outcome == Outcome::Started;
+            let delivery = &mut entry.deliveries[*index];
+            match delivery.claim.take() {
+                Some(claim) if is_alive(&claim, now) => return Ok(None),
+                Some(claim) => {
+                    let why = "the sending process ended before it knew the result".to_owned();
+                    self.judge(delivery, claim.channel, Verdict::InDoubt(why), now, drops);
+                }
+                None => {}
+            }
+            if delivery.state == State::Pending && delivery.due <= now.seconds {
+                hop = self.next_hop(delivery);
+                match hop {
+                    Some(channel) => {
+                        delivery.next = channel;
+                        delivery.route[channel].attempts += 1;
+                        let boot = process::boot_id().unwrap_or_default();
+                        delivery.claim = Some(Claim { channel, time: now, pid: process::id(), boot });
+                    }
+                    None => self.exhaust(delivery, now.seconds),
+                }
+            }
+        }
+        if entry != before {
+            self.outbox.save(&entry)?;
+        }
+        drop(lock);
+        Ok(hop.map(|hop| (entry, hop)))
+    }
+
+    /// Whether this delivery must wait because the original alert to the same recipient is still pending.
+    fn waits_for_trigger(&self, entry: &Entry, index: usize) -> Result<bool, NotifyError> {
+        let answers = entry.deliveries.get(index).and_then(|one| one.answers.as_ref());
+        let Some((id, first)) = answers.and_then(|key| key.split_once('.')) else { return Ok(false) };
+        let (Some(id), Ok(first)) = (EventId::parse(id), first.parse::<usize>()) else { return Ok(false) };
+        match self.outbox.load(&id) {
+            Ok(trigger) => Ok(trigger.deliveries.get(first).is_some_and(|one| one.state == State::Pending)),
+            Err(NotifyError::NoEvent(_)) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The channel to try next in this round.
+    fn next_hop(&self, delivery: &Delivery) -> Option<usize> {
+        let left = delivery.route.iter().enumerate().skip(delivery.next);
+        left.filter(|(_, hop)| hop.refused.is_none()).map(|(index, _)| index).next()
+    }
+
+    fn attempt(&self, entry: &Entry, index: usize, hop: usize, left: Duration) -> Verdict {
+        let delivery = &entry.deliveries[index];
+        let name = &delivery.route[hop].channel;
+        let Some(channel) = self.directory.channels.get(name) else {
+            return Verdict::Refused(format!("[channel.{name}] is no longer in the configuration"));
+        };
+        let contact = match &delivery.contact {
+            Some(name) => match self.directory.contacts.get(name) {
+                Some(contact) => Some(contact),
+                None => {
+                    return Verdict::Refused(format!("[contact.{name}] is no longer in the configuration"));
+                }
+            },
+            None => None,
+        };
+        if let Some(disabled) = self.disabled.get(name, channel, self.secrets) {
+            return Verdict::Refused(format!(
+                "it is disabled because it {}; `lifeboat notify test {}` enables it again",
+                disabled.why,
+                escape::shell(name)
+            ));
+        }
+        let Some(left) = self.await_turn(name, channel, left) else {
+            return Verdict::Later(Some(channel.kind.pace()), "queued behind earlier messages".into());
+        };
+        let reached = &delivery.route[hop].reached;
+        let message = Message { reached, ..self.message(entry, index, channel, contact) };
+        let verdict =
+            Attempt { channel, secrets: self.secrets, limit: channel.timeout.min(left) }.send(&message);
+        match verdict {
+            Verdict::Gone(why) => Verdict::Refused(self.disable(name, channel, &why)),
+            verdict => verdict,
+        }
+    }
+
+    /// Disables a channel until its configuration changes. Returns the explanation to report.
+    fn disable(&self, name: &str, channel: &Channel, why: &str) -> String {
+        match self.disable_channel(name, channel, why) {
+            Ok(()) => format!(
+                "{why}; it is disabled until its configuration changes or `lifeboat notify test {}` \
+                 succeeds",
+                escape::shell(name)
+            ),
+            // The channel is tried again with the next message.
+            Err(error) => format!("{why}; that could not be recorded: {error}"),
+        }
+    }
+
+    /// Records that a channel's receiver wants no more messages.
+    pub fn disable_channel(&self, name: &str, channel: &Channel, why: &str) -> Result<(), NotifyError> {
+        let Some(fingerprint) = fingerprint(channel, self.secrets) else { return Ok(()) };
+        let (channel, why) = (name.to_owned(), why.to_owned());
+        self.disabled.put(&Disabled { channel, since: self.now(), why, fingerprint })
+    }
+
+    /// Waits for a channel's rate limit. Returns the time left, or `None` if too little would remain.
+    fn await_turn(&self, name: &str, channel: &Channel, left: Duration) -> Option<Duration> {
+        let pace = channel.kind.pace();
+        if pace.is_zero() {
+            return Some(left);
+        }
+        let now = Instant::now();
+        let wait = {
+            let mut turns = lock(&self.turns);
+            let turn = turns.get(name).copied().unwrap_or(now).max(now);
+            let wait = turn - now;
+            if wait + ATTEMPT_MIN > left {
+                return None;
+            }
+            turns.insert(name.to_owned(), turn + pace);
+            wait
+        };
+        thread::sleep(wait);
+        Some(left - wait)
+    }
+
+    fn message<'m>(
+        &self,
+        entry: &'m Entry,
+        index: usize,
+        channel: &Channel,
+        contact: Option<&'m Contact>,
+    ) -> Message<'m> {
+        let delivery = &entry.deliveries[index];
+        let audience = contact.map_or(channel.audience, |contact| contact.audience);
+        let zone = contact.map(|contact| contact.zone).unwrap_or_default();
+        let opened = entry.trigger.as_ref().filter(|_| entry.action == Action::Resolve);
+        // `setup` makes two channels of one check.
+        let is_check = matches!(channel.kind, ChannelKind::Healthchecks { .. });
+        let (others, own) =
+            (if is_check { String::new() } else { entry.others(index) }, &self.directory.templates);
+        let words = words(own, &entry.event, delivery.action, opened, &others, audience, &zone);
+        let can_ack = delivery.action == Action::Trigger && entry.action == Action::Trigger;
+        let ack_url = self.directory.ack_url.as_ref().filter(|_| can_ack).map(|url| {
+            url.replace("{id}", entry.event.id.as_str()).replace("{token}", &percent(&entry.token))
+        });
+        Message {
+            event: &entry.event,
+            trigger: entry.trigger.as_ref(),
+            action: delivery.action,
+            words,
+            key: entry.message_key(index),
+            answers: delivery.answers.as_deref(),
+            ack_url,
+            token: &entry.token,
+            contact,
+            reached: &[],
+            check_down: self.check_down((entry, index), channel),
+            now: self.now(),
+        }
+    }
+
+    /// Replaces the claim with the result.
+    fn record(&self, item: &Item, hop: usize, verdict: Verdict) -> Result<Delivery, NotifyError> {
+        let now = self.now();
+        let entry = self.outbox.change(&item.0, |entry| {
+            let drops = entry.event.outcome == Outcome::Started;
+            let delivery = &mut entry.deliveries[item.1];
+            delivery.claim = None;
+            self.judge(delivery, hop, verdict, now, drops);
+        })?;
+        Ok(entry.deliveries[item.1].clone())
+    }
+
+    /// Applies a verdict: the delivery is done, waits, or moves on to its next channel.
+    fn judge(&self, delivery: &mut Delivery, hop: usize, verdict: Verdict, now: Timestamp, drops: bool) {
+        let Some(at) = delivery.route.get_mut(hop) else { return };
+        let channel = self.directory.channels.get(&at.channel);
+        let may_repeat =
+            channel.is_some_and(|channel| channel.kind.deduplicates() || channel.repeat_in_doubt);
+        let named = |why: &str| format!("by {}: {why}", at.channel);
+        match verdict {
+            Verdict::Delivered(receipt) => {
+                delivery.by = Some(at.channel.clone());
+                (delivery.state, delivery.at, delivery.receipt) = (State::Delivered, Some(now), receipt);
+                return;
+            }
+            Verdict::Partly { reached, why, is_final } => {
+                delivery.error = Some(named(&why));
+                at.reached = reached;
+                if is_final {
+                    (at.refused, delivery.by) = (Some(why), Some(at.channel.clone()));
+                    (delivery.state, delivery.at) = (State::Delivered, Some(now));
+                    return;
+                }
+                delivery.next = hop + 1;
+            }
+            Verdict::Refused(why) | Verdict::Gone(why) => {
+                delivery.error = Some(named(&why));
+                at.refused = Some(why);
+                delivery.next = hop + 1;
+            }
+            Verdict::InDoubt(why) if !may_repeat => {
+                let why = format!("it may have arrived, so it is not sent again: {why}");
+                delivery.error = Some(named(&why));
+                (at.refused, at.in_doubt) = (Some(why), true);
+                delivery.next = hop + 1;
+            }
+            Verdict::InDoubt(why) => {
+                delivery.error = Some(named(&why));
+                delivery.next = hop + 1;
+            }
+            Verdict::Later(after, why) => {
+                delivery.error = Some(named(&why));
+                let attempts = at.attempts;
+                let others = delivery.route.iter().skip(hop + 1).any(|hop| hop.refused.is_none());
+                match after {
+                    Some(after) if after <= RETRY_DELAY_MAX && attempts % (RETRY_DELAYS_MAX + 1) != 0 => {
+                        delivery.due = now.seconds.saturating_add(seconds(after).max(1));
+                    }
+                    Some(after) if !others => {
+                        delivery.rounds += 1;
+                        delivery.next = 0;
+                        delivery.due = now.seconds.saturating_add(seconds(after).clamp(1, 24 * 3600));
+                        self.give_up(delivery, now.seconds);
+                    }
+                    _ => delivery.next = hop + 1,
+                }
+            }
+        }
+        if drops {
+            // Start messages are not retried: they are useless once the run has ended.
+            delivery.state = State::Dropped;
+        } else if delivery.state == State::Pending && self.next_hop(delivery).is_none() {
+            self.exhaust(delivery, now.seconds);
+        }
+    }
+
+    /// After all channels have failed, schedules another round unless none is usable or time has run out.
+    fn exhaust(&self, delivery: &mut Delivery, now: i64) {
+        delivery.next = 0;
+        if delivery.route.iter().all(|hop| hop.refused.is_some()) {
+            let in_doubt = delivery.route.iter().any(|hop| hop.in_doubt);
+            delivery.state = if in_doubt { State::InDoubt } else { State::Failed };
+            if delivery.route.is_empty() {
+                delivery.error = Some("there is no channel to use".into());
+            }
+            return;
+        }
+        let at = usize::try_from(delivery.rounds).unwrap_or(usize::MAX).min(BACK_OFF.len() - 1);
+        delivery.rounds += 1;
+        delivery.due = now.saturating_add(BACK_OFF[at]);
+        self.give_up(delivery, now);
+    }
+
+    /// Abandons the delivery if it has been retried for too long.
+    fn give_up(&self, delivery: &mut Delivery, now: i64) {
+        let channels = delivery.route.iter().filter_map(|hop| self.directory.channels.get(&hop.channel));
+        let limit = channels.map(|channel| seconds(channel.give_up_after)).max().unwrap_or(0);
+        // Require two rounds, because quiet hours may have used up the limit before the first attempt.
+        if now.saturating_sub(delivery.made) >= limit && delivery.rounds > 1 {
+            let in_doubt = delivery.route.iter().any(|hop| hop.in_doubt);
+            delivery.state = if in_doubt { State::InDoubt } else { State::Failed };
+        }
+    }
+}
+
+/// Whether the process that made a claim is still working on it.
+fn is_alive(claim: &Claim, now: Timestamp) -> bool {
+    let age = now.seconds.saturating_sub(claim.time.seconds);
+    let same_boot = process::boot_id().unwrap_or_default() == claim.boot;
+    same_boot && (0..CLAIM_MAX_SECONDS).contains(&age) && process::is_alive(claim.pid)
+}
+
+#[cfg(test)]
+impl Notifier<'_> {
+    /// Like `deliver`, but on this thread only, so that a test may crash in it.
+    pub fn deliver_here(&self, budget: Duration) -> Result<(), NotifyError> {
+        let result = Mutex::new(Delivered::default());
+        for items in self.lanes()?.into_values() {
+            for item in items {
+                self.try_channels(&item, self.clock.elapsed() + budget, &result);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,127 @@
+//! Remembers channels whose receiver wants no more messages.
+//!
+//! Standard Webhooks requires an endpoint that returns 410 (Gone) to be disabled rather than retried with
+//! every new message. Each disabled channel has a file in the state directory. The channel stays disabled
+//! until `notify test` succeeds on it, or its configuration or address changes.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use engine::base::hex::percent;
+use engine::base::time::Timestamp;
+use engine::sys::error::SysError;
+use engine::sys::file::{read_json, remove_if_present, sync_dir, write_json};
+use serde::{Deserialize, Serialize};
+
+use crate::notify::channel::Secrets;
+use crate::notify::error::NotifyError;
+use crate::notify::model::{Channel, ChannelKind};
+
+const FILE_MAX_BYTES: u64 = 64 << 10;
+/// Domain separation for the fingerprint hash.
+const CONTEXT: &str = "lifeboat 2026 notify disabled channel";
+
+/// The record of a disabled channel.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Disabled {
+    pub channel: String,
+    pub since: Timestamp,
+    /// The receiver's response.
+    pub why: String,
+    /// A hash of the channel's configuration and address when it was disabled.
+    pub fingerprint: String,
+}
+
+#[derive(Clone, Debug)]
+pub struct DisabledChannels {
+    dir: PathBuf,
+}
+
+impl DisabledChannels {
+    /// The disabled channels recorded in the state directory `state`.
+    pub fn of(state: &Path) -> Self {
+        Self { dir: state.join("notify").join("disabled") }
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.dir.join(format!("{}.json", percent(name)))
+    }
+
+    /// Disables a channel. The record is durable when this returns.
+    pub fn put(&self, disabled: &Disabled) -> Result<(), NotifyError> {
+        Ok(write_json(&self.path(&disabled.channel), disabled)?)
+    }
+
+    /// Returns the record if the channel, as now configured, is disabled. If in doubt, returns `None`: a
+    /// wasted attempt is better than a lost message.
+    pub fn get(&self, name: &str, channel: &Channel, secrets: &dyn Secrets) -> Option<Disabled> {
+        let found: Disabled = read_json(&self.path(name), FILE_MAX_BYTES)?;
+        (found.channel == name && found.fingerprint == fingerprint(channel, secrets)?).then_some(found)
+    }
+
+    /// Enables a channel again; returns whether it was disabled.
+    pub fn remove(&self, name: &str) -> Result<bool, NotifyError> {
+        let path = self.path(name);
+        if !path.exists() {
+            return Ok(false);
+        }
+        remove_if_present(&path)?;
+        sync_dir(&self.dir)?;
+        Ok(true)
+    }
+
+    /// The names of channels with a file here; `get` decides whether each is still disabled.
+    pub fn names(&self) -> Result<Vec<String>, NotifyError> {
+        let failed = |error| NotifyError::Sys(SysError::at("list", &self.dir, error));
+        let listed = match fs::read_dir(&self.dir) {
+            Ok(listed) => listed,
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Vec::new()),
+            Err(error) => return Err(failed(error)),
+        };
+        let mut names = Vec::new();
+        for item in listed {
+            let path = item.map_err(failed)?.path();
+            names.extend(read_json::<Disabled>(&path, FILE_MAX_BYTES).map(|one| one.channel));
+        }
+        names.sort();
+        Ok(names)
+    }
+}
+
+/// A hash of a webhook's configuration and address; `None` for other channels or an unreadable address.
+pub fn fingerprint(channel: &Channel, secrets: &dyn Secrets) -> Option<String> {
+    let ChannelKind::Webhook { url, .. } = &channel.kind else { return None };
+    let address = secrets.read(url).ok()?;
+    let mut hasher = blake3::Hasher::new_derive_key(CONTEXT);
+    hasher.update(format!("{channel:?}").as_bytes()).update(&[0]).update(address.expose().as_bytes());
+    Some(hasher.finalize().to_hex().to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use engine::base::time::Timestamp;
+
+    use super::{Disabled, DisabledChannels, fingerprint};
+    use crate::notify::fixture::{Open, hook};
+
+    #[test]
+    fn a_channel_is_disabled_until_it_is_another_one() {
+        let state = tempfile::tempdir().unwrap();
+        let channels = DisabledChannels::of(state.path());
+        let channel = hook("http://127.0.0.1:1/a");
+        assert_eq!((channels.get("hook", &channel, &Open), channels.names().unwrap()), (None, vec![]));
+        let disabled = Disabled {
+            channel: "hook".into(),
+            since: Timestamp { seconds: 7, nanos: 0 },
+            why: "answered 410".into(),
+            fingerprint: fingerprint(&channel, &Open).unwrap(),
+        };
+        channels.put(&disabled).unwrap();
+        assert_eq!(channels.get("hook", &channel, &Open), Some(disabled));
+        assert_eq!(channels.get("other", &channel, &Open), None);
+        assert_eq!(channels.get("hook", &hook("http://127.0.0.1:1/b"), &Open), None);
+        assert_eq!(channels.names().unwrap(), ["hook"]);
+        assert!(channels.remove("hook").unwrap() && !channels.remove("hook").unwrap());
+        assert_eq!(channels.get("hook", &channel, &Open), None);
+    }
+}

@@ -1,0 +1,280 @@
+//! Events: what happened, what it affected, and how severe it is.
+//!
+//! Events with the same *key* concern the same problem. Its start and end are each reported once.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use engine::base::time::Timestamp;
+use engine::crypto::derive::random_bytes;
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    Info,
+    /// Needs attention, but is not urgent.
+    Warning,
+    Error,
+    /// Needs action now.
+    Critical,
+}
+
+impl Severity {
+    /// All severities, least urgent first.
+    pub const ALL: [Severity; 4] = [Severity::Info, Severity::Warning, Severity::Error, Severity::Critical];
+    pub const WORDS: &'static [&'static str] = &["info", "warning", "error", "critical"];
+
+    pub fn as_str(self) -> &'static str {
+        Self::WORDS[self as usize]
+    }
+
+    pub fn parse(word: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|severity| severity.as_str() == word)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Outcome {
+    Started,
+    Ok,
+    /// The run succeeded, but not on all replicas.
+    Degraded,
+    /// The run succeeded only in part.
+    Partial,
+    Failed,
+    /// An expected run did not happen in time.
+    Missed,
+    Damage,
+    /// A message that is neither good nor bad.
+    Notice,
+}
+
+impl Outcome {
+    pub const ALL: [Outcome; 8] = [
+        Outcome::Started,
+        Outcome::Ok,
+        Outcome::Degraded,
+        Outcome::Partial,
+        Outcome::Failed,
+        Outcome::Missed,
+        Outcome::Damage,
+        Outcome::Notice,
+    ];
+    pub const WORDS: &'static [&'static str] =
+        &["started", "ok", "degraded", "partial", "failed", "missed", "damage", "notice"];
+
+    pub fn as_str(self) -> &'static str {
+        Self::WORDS[self as usize]
+    }
+
+    pub fn parse(word: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|outcome| outcome.as_str() == word)
+    }
+
+    pub fn is_bad(self) -> bool {
+        !matches!(self, Outcome::Started | Outcome::Ok | Outcome::Notice)
+    }
+
+    /// The default severity of this outcome.
+    pub fn severity(self) -> Severity {
+        match self {
+            Outcome::Started | Outcome::Ok | Outcome::Notice => Severity::Info,
+            Outcome::Degraded | Outcome::Partial => Severity::Warning,
+            Outcome::Failed | Outcome::Missed => Severity::Error,
+            Outcome::Damage => Severity::Critical,
+        }
+    }
+}
+
+/// The effect of an event on a problem. A problem and its resolution are each reported once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Action {
+    /// Reports a problem, for the first time or as a reminder.
+    Trigger,
+    /// Somebody is dealing with the problem.
+    Acknowledge,
+    Resolve,
+    /// Does not affect any problem.
+    Notice,
+}
+
+impl Action {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Action::Trigger => "trigger",
+            Action::Acknowledge => "acknowledge",
+            Action::Resolve => "resolve",
+            Action::Notice => "notice",
+        }
+    }
+}
+
+/// The id of an event: 12 hexadecimal digits.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct EventId(String);
+
+impl EventId {
+    pub fn random() -> Self {
+        let bytes: [u8; 6] = random_bytes();
+        Self(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    }
+
+    /// The id of an event that must be sent only once, however often `occasion` is noticed.
+    pub fn of(occasion: &str) -> Self {
+        Self(blake3::hash(occasion.as_bytes()).to_hex()[..12].to_owned())
+    }
+
+    /// Returns `text` if it is an id or an id prefix.
+    pub fn parse_prefix(text: &str) -> Option<&str> {
+        let fits = (1..=12).contains(&text.len());
+        (fits && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))).then_some(text)
+    }
+
+    /// Returns `text` if it is an id.
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::parse_prefix(text).filter(|text| text.len() == 12).map(|text| Self(text.to_owned()))
+    }
+
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Display for EventId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Event {
+    pub id: EventId,
+    pub time: Timestamp,
+    /// The run's start time, if this event reports the end of a run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub began: Option<Timestamp>,
+    /// `backup`, `check`, `restore`, `replica`, `runbook`, `test`, …
+    pub kind: String,
+    pub outcome: Outcome,
+    pub severity: Severity,
+    /// The key of the problem: a report and its resolution share it.
+    pub key: String,
+    pub host: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub job: Option<String>,
+    pub title: String,
+    /// Human-readable details and advice; may be empty.
+    pub text: String,
+    /// Metadata, as name-value pairs.
+    #[serde(default)]
+    pub details: BTreeMap<String, String>,
+    #[serde(default)]
+    pub is_drill: bool,
+    /// True for a notice of a problem, which lasts until it is resolved, although no run has failed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_lasting: bool,
+    /// Signed links for answering a question. Answers are submitted by POST.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub links: Vec<Link>,
+}
+
+/// The detail of a mass change that names the last snapshot before it.
+pub const LAST_SOUND: &str = "sound_snapshot";
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Link {
+    /// The button's text: a word or two.
+    pub label: String,
+    pub url: String,
+    /// Whether the link's page asks for text input, so a button must open it rather than POST.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub opens: bool,
+}
+
+impl Event {
+    /// Creates an event whose problem key is `kind/host/matter`.
+    pub fn new(
+        time: Timestamp,
+        host: &str,
+        kind: &str,
+        outcome: Outcome,
+        matter: &str,
+        title: impl Into<String>,
+    ) -> Self {
+        Self {
+            id: EventId::random(),
+            time,
+            began: None,
+            kind: kind.to_owned(),
+            outcome,
+            severity: outcome.severity(),
+            key: format!("{kind}/{host}/{matter}"),
+            host: host.to_owned(),
+            job: None,
+            title: title.into(),
+            text: String::new(),
+            details: BTreeMap::new(),
+            is_drill: false,
+            is_lasting: false,
+            links: Vec::new(),
+        }
+    }
+
+    pub fn is_problem(&self) -> bool {
+        self.outcome.is_bad() || self.is_lasting
+    }
+
+    /// Whether it tells of another loss than `told`, which has the same key.
+    pub fn is_news_after(&self, told: &Event) -> bool {
+        self.details.get(LAST_SOUND).is_some_and(|own| told.details.get(LAST_SOUND) != Some(own))
+    }
+
+    /// Whether it is about something that is done once, so that no later run would end its failure.
+    pub fn is_one_off(&self) -> bool {
+        match self.kind.as_str() {
+            "backup" => self.job.is_none() && self.began.is_some(),
+            kind => {
+                ["restore", "runbook", "runbook-step", "message", "call-tree"].contains(&kind)
+                    || self.is_drill
+            }
+        }
+    }
+
+    /// Sets the human-readable details.
+    pub fn with_text(self, text: impl Into<String>) -> Self {
+        Self { text: text.into(), ..self }
+    }
+}
+
+#[cfg(test)]
+impl Event {
+    pub fn with_detail(mut self, name: &str, value: impl fmt::Display) -> Self {
+        self.details.insert(name.to_owned(), value.to_string());
+        self
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_of_their_values_and_ids_are_checked() {
+        for severity in Severity::ALL {
+            assert_eq!(Severity::parse(severity.as_str()), Some(severity));
+            assert_eq!(serde_json::to_value(severity).unwrap(), severity.as_str());
+        }
+        for outcome in Outcome::ALL {
+            assert_eq!(Outcome::parse(outcome.as_str()), Some(outcome));
+            assert_eq!(serde_json::to_value(outcome).unwrap(), outcome.as_str());
+        }
+        let id = EventId::random();
+        assert_eq!(EventId::parse(id.as_str()), Some(id));
+        for bad in ["", "../x", "ABC", "0123456789abcd"] {
+            assert_eq!(EventId::parse_prefix(bad), None, "{bad}");
+        }
+    }
+}

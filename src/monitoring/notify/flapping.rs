@@ -1,0 +1,79 @@
+//! Damps problems that come and go.
+//!
+//! A problem that has come back twice, each time within `calm_after` of its end, is flapping. The message about
+//! its next end is held for that time. If the problem returns meanwhile, the end is withdrawn, and the problem
+//! counts as one that never ended. A held end needs no further run of the job: it is sent when it is due.
+
+use engine::text::format;
+
+use crate::notify::entry::{Entry, State};
+use crate::notify::error::NotifyError;
+use crate::notify::event::Action;
+use crate::notify::notifier::Notifier;
+use crate::notify::route::seconds;
+
+/// A problem that comes back once may have been mended badly; that is worth both messages.
+const RETURNS_MIN: u32 = 2;
+
+impl Entry {
+    pub fn is_flapping(&self) -> bool {
+        self.returns >= RETURNS_MIN
+    }
+
+    /// Whether this is the end of a problem, and is still held back.
+    pub fn is_calming(&self, now: i64) -> bool {
+        self.calm_at.is_some_and(|calm| now < calm)
+    }
+}
+
+impl Notifier<'_> {
+    /// Withdraws the held end of the problem `key`, if there is one. The caller holds the outbox's lock.
+    pub(super) fn reopen(&self, entries: &mut [Entry], key: &str) -> Result<(), NotifyError> {
+        let now = self.now().seconds;
+        let Some(at) = entries.iter().position(|one| one.event.key == key && one.is_calming(now)) else {
+            return Ok(());
+        };
+        // The problem stays closed until the last write, which empties `closes`.
+        let closed = std::mem::take(&mut entries[at].closes);
+        for older in entries.iter_mut().filter(|one| closed.contains(&one.event.id)) {
+            older.resolved = None;
+            self.outbox.save(older)?;
+        }
+        let end = &mut entries[at];
+        end.calm_at = None;
+        let held = end.deliveries.iter_mut().filter(|one| one.state == State::Pending && one.due > now);
+        held.for_each(|one| one.state = State::Dropped);
+        self.outbox.save(end)
+    }
+
+    /// Counts the returns of the problem that `entry` is about, and holds its end if it is flapping. `open` is
+    /// the entry that has reported the problem, if it is not new.
+    pub(super) fn damp(&self, entry: &mut Entry, open: Option<&Entry>, entries: &[Entry]) {
+        let (now, calm) = (self.now().seconds, seconds(self.directory.calm_after));
+        let is_its_end = |one: &&Entry| one.event.key == entry.event.key && one.action == Action::Resolve;
+        let recent = entries.iter().filter(is_its_end).filter(|end| now - end.event.time.seconds < calm);
+        let returns = recent.map(|end| end.returns.saturating_add(1)).max();
+        entry.returns = open.map(|open| open.returns).or(returns).unwrap_or(0);
+        match entry.action {
+            Action::Resolve if entry.is_flapping() => entry.calm_at = Some(now.saturating_add(calm)),
+            Action::Trigger if entry.is_flapping() => {
+                let calm = format::duration(self.directory.calm_after);
+                let text = &mut entry.event.text;
+                text.push_str(if text.is_empty() { "" } else { "\n\n" });
+                text.push_str(&format!(
+                    "This keeps coming back. Its end is reported once it has stayed away for {calm}."
+                ));
+            }
+            _ => {}
+        }
+    }
+
+    /// The problems that are open, or whose end is still held back.
+    pub fn unsettled(&self) -> Result<Vec<Entry>, NotifyError> {
+        let (now, mut entries) = (self.now().seconds, self.outbox.list()?.entries);
+        let calming = entries.iter().filter(|one| one.is_calming(now));
+        let closed: Vec<_> = calming.flat_map(|end| end.closes.clone()).collect();
+        entries.retain(|one| one.is_open() || closed.contains(&one.event.id));
+        Ok(entries)
+    }
+}

@@ -1,0 +1,103 @@
+//! What follows a snapshot: replicas catch up, locks are renewed, and the figures and the log are noted.
+//!
+//! Nothing here fails the job, because the snapshot is committed.
+
+use engine::backup::report::BackupReport;
+use engine::base::error_kind::{ErrorKind, chain};
+use engine::base::monitor::Interrupt;
+use engine::maintain::lock::renew::{self, Unlocked};
+use engine::maintain::replicas::catch_up;
+use engine::repo::snapshot::attachment::dumps_in_instant;
+use engine::repo::tree::live_servers::{Dump, undumped};
+use engine::store::replicas::status::SetState;
+use engine::sys::error::show_path;
+use monitoring::health::change::measure;
+use monitoring::health::logs;
+use monitoring::health::record::{Figures, Record, Replica};
+
+use crate::backup::spec::{Destination, Work};
+
+/// A job whose snapshot is committed.
+#[derive(Debug)]
+pub struct Done {
+    pub report: BackupReport,
+    pub replicas: Option<SetState>,
+    pub figures: Figures,
+    /// Warnings that the backup itself has not given.
+    pub warnings: Vec<String>,
+    /// What is not locked as it should be, by store.
+    pub unlocked: Vec<Unlocked>,
+    /// True if the disk is one of several, and is damaged or lacks the keys or the configuration.
+    pub has_unfit_disk: bool,
+}
+
+impl Done {
+    /// Why the job does not end with 0, if so.
+    pub fn shortfall(&self) -> Option<ErrorKind> {
+        if self.report.faults > 0 || self.has_unfit_disk {
+            Some(ErrorKind::Partial)
+        } else if !self.unlocked.iter().all(Unlocked::is_for_old_policy) {
+            Some(ErrorKind::Objective)
+        } else {
+            self.replicas.as_ref().filter(|state| state.is_degraded()).map(|_| ErrorKind::Degraded)
+        }
+    }
+}
+
+/// `before` is the job's record of earlier backups.
+pub(super) fn follow(
+    mut report: BackupReport,
+    work: &Work,
+    destination: &Destination,
+    before: Option<&Record>,
+    interrupt: &Interrupt,
+) -> Done {
+    let Destination { repository, title, windows, local } = destination;
+    let mut warnings = running_servers(work, &report);
+    report.warning_count += warnings.len() as u64;
+    report.warnings.extend(warnings.iter().cloned());
+    let replicas = catch_up::complete(repository, interrupt);
+    if let Some(job) = &work.options.job
+        && let Err(error) =
+            logs::after_backup(&local.state, (repository, title), (&report.host, job), &report.attachments)
+    {
+        warnings.push(format!("`lifeboat status` cannot show the WAL: {}", chain(&error)));
+    }
+    let own = (report.host.as_str(), report.snapshot);
+    let unlocked =
+        renew::relied_on(repository.client(), Some(own), &report.live_packs, *windows, local, interrupt);
+    let figures = figures(&report, before, replicas.as_ref());
+    Done { report, replicas, figures, warnings, unlocked, has_unfit_disk: false }
+}
+
+/// Warnings of database servers whose files were copied while they ran, and that no job dumps.
+fn running_servers(work: &Work, report: &BackupReport) -> Vec<String> {
+    // A snapshot of the file system is of one moment, from which a server recovers as from a loss of power.
+    if work.volumes.is_some() || dumps_in_instant(&report.attachments).is_some() {
+        return Vec::new();
+    }
+    let dumps: Vec<Dump<'_>> =
+        work.all_dumps.iter().map(|(engine, host)| Dump { engine: *engine, host: host.as_deref() }).collect();
+    let servers = undumped(&report.live_servers, &dumps).into_iter();
+    let warnings = servers.map(|server| {
+        format!(
+            "{}: these files were copied while {} was running, so the database may not start from them; dump it \
+             (`lifeboat man databases`), or exclude the directory",
+            show_path(&server.path),
+            server.family
+        )
+    });
+    warnings.collect()
+}
+
+fn figures(report: &BackupReport, before: Option<&Record>, replicas: Option<&SetState>) -> Figures {
+    let counts = &report.statistics;
+    Figures {
+        unreadable_files: Some(report.faults),
+        lacks_source: !report.missing.is_empty() || report.attachments.iter().any(|one| one.fault.is_some()),
+        replicas: Some(
+            replicas.map_or_else(Vec::new, |set| set.replicas.iter().map(Replica::from).collect()),
+        ),
+        ..measure(before, counts)
+    }
+}

@@ -1,0 +1,115 @@
+//! Turns `[[job.NAME.database]]` into a job's dumps: reads passwords and looks up accounts.
+
+use config::database::DatabaseSettings;
+use config::model::JobSettings;
+use context::Context;
+use context::exit::Failure;
+use context::passwords::password;
+use database::client::Source;
+use database::spec::{DatabaseSpec, Server};
+use engine::base::error_kind::ErrorKind;
+use engine::repo::snapshot::attachment::{Necessity, is_name};
+use engine::repo::snapshot::engine::Engine;
+use engine::sys::meta::owners::account;
+use machine::container::inside::{Found, Inside};
+
+use crate::backup::dumps::Dump;
+
+pub fn dumps(job: &JobSettings, context: &Context) -> Result<Vec<Dump>, Failure> {
+    let dump = |settings: &DatabaseSettings| -> Result<Dump, Failure> {
+        let engine = engine(settings)?;
+        // A paused project has its database as files too. So has a job with `exclude_covered`, if the server is stopped.
+        let is_optional =
+            !settings.required.unwrap_or(job.pause != Some(true) && job.exclude_covered != Some(true));
+        match spec(settings, engine) {
+            Ok(mut spec) => {
+                spec.necessity = if is_optional { Necessity::Wanted } else { Necessity::Required };
+                spec.scratch = context.environment.path("TMPDIR").unwrap_or(spec.scratch);
+                if spec.point_in_time.is_some() {
+                    spec.stores = context.repository(Some(job))?.urls().map(str::to_owned).collect();
+                }
+                Ok(Dump::Ready(Box::new(spec)))
+            }
+            Err(failure) if is_optional && failure.kind() != ErrorKind::Interrupted => {
+                let attachment = Box::new(DatabaseSpec::new(&settings.name, engine).attachment());
+                Ok(Dump::Unreachable { attachment, why: failure.message().to_owned() })
+            }
+            Err(failure) => Err(failure),
+        }
+    };
+    job.database.iter().map(dump).collect()
+}
+
+/// The server of `settings`, for a command that talks to it.
+pub fn source(settings: &DatabaseSettings, context: &Context) -> Result<Source, Failure> {
+    Ok(Source { spec: spec(settings, engine(settings)?)?, interrupt: context.interrupt()?.clone() })
+}
+
+fn engine(settings: &DatabaseSettings) -> Result<Engine, Failure> {
+    // The configuration was already checked; any remaining mistake is reported here.
+    settings.engine().ok_or_else(|| {
+        let (engine, name) = (&settings.engine, &settings.name);
+        Failure::usage(format!("there is no engine {engine:?} for the database {name}"))
+    })
+}
+
+fn spec(settings: &DatabaseSettings, engine: Engine) -> Result<DatabaseSpec, Failure> {
+    if let Some(file) = settings.file.as_ref().filter(|file| !is_name(file)) {
+        return Err(Failure::usage(format!(
+            "{file:?} is not a valid name for the dump of {}",
+            settings.name
+        )));
+    }
+    let mut spec = DatabaseSpec::new(&settings.name, engine);
+    spec.point_in_time = settings.point_in_time;
+    spec.time_limit = settings.time_limit;
+    spec.server = server(settings)?;
+    spec.databases = settings.databases.clone();
+    spec.exclude = settings.exclude.clone();
+    spec.globals = settings.globals.unwrap_or(true);
+    spec.verify = settings.verify.unwrap_or(true);
+    spec.path = settings.path.clone().unwrap_or_default();
+    if let Some(found) = spec.server.container.take_if(|_| engine.is_embedded()) {
+        // Few images have sqlite3, and its locks hold between this machine and a container.
+        spec.path = found.container.path_outside(&spec.path).ok_or_else(|| {
+            let (path, name) = (spec.path.display(), &found.inside.name);
+            Failure::usage(format!("{path} lies in no volume or bind mount of the container {name}"))
+        })?;
+    }
+    spec.bgsave = settings.method.as_deref() == Some("bgsave");
+    spec.program = settings.program.clone();
+    spec.restore = settings.restore.clone();
+    spec.file = settings.file.clone().unwrap_or(spec.file);
+    Ok(spec)
+}
+
+fn server(settings: &DatabaseSettings) -> Result<Server, Failure> {
+    let find = |name: &String| Inside::find(name, settings.run_as.clone());
+    let container = settings.container.as_ref().map(find).transpose();
+    // The reason of an optional dump is shown without a hint.
+    let advice = format!("if it has another name now, change `container` of the database {}", settings.name);
+    let container =
+        container.map_err(|error| Failure::new(ErrorKind::Failed, format!("{error}; {advice}")))?;
+    let run_as = match settings.run_as.as_ref().filter(|_| container.is_none()) {
+        None => None,
+        Some(name) => {
+            let found = account(name).ok_or_else(|| {
+                Failure::new(ErrorKind::Usage, format!("there is no account {name:?} on this machine"))
+                    .hint(format!("check `run_as` of the database {}", settings.name))
+            })?;
+            Some((name.clone(), found))
+        }
+    };
+    Ok(Server {
+        host: settings.host.clone(),
+        socket: settings.socket.clone(),
+        port: settings.port,
+        user: settings.user.clone(),
+        password: password(settings)?,
+        credentials_file: settings.credentials_file.clone(),
+        run_as,
+        bin_dir: settings.bin_dir.clone(),
+        container: container.map(|(inside, container)| Found { inside, container }),
+        options: settings.options.clone(),
+    })
+}

@@ -1,0 +1,120 @@
+//! Adds the files, volumes and bind mounts of a job's compose project to its backup.
+
+use std::path::PathBuf;
+
+use config::database::DatabaseSettings;
+use context::Context;
+use context::exit::Failure;
+use engine::backup::options::{BackupOptions, Source};
+use engine::base::setbacks;
+use engine::repo::snapshot::engine::Engine;
+use engine::repo::tree::live_servers::Family;
+use engine::restore::options::literal_pattern;
+use engine::sys::file::{atomic_write, create_private_dir, read_text};
+use machine::container::compose::Project;
+use machine::container::contribute::ProjectContributor;
+use machine::container::record::{Record, Top};
+use machine::container::release;
+
+use crate::backup::error::JobError;
+use crate::backup::spec::ProjectSpec;
+use crate::backup::task;
+
+const PATH_MAX_BYTES: u64 = 4096;
+
+/// Returns what records the project in the snapshot.
+pub(super) fn add(
+    spec: &ProjectSpec,
+    options: &mut BackupOptions,
+    context: &Context,
+) -> Result<ProjectContributor, Failure> {
+    let project = Project::find(&spec.name).map_err(JobError::Project)?;
+    let survey = project.survey(&task::rules(&options.filter)?).map_err(JobError::Project)?;
+    let (mut record, mut warnings, mut lacks) = (survey.record, survey.warnings, survey.lacks);
+    lacks.extend(lost_file(&record, spec));
+    record.compose_program = record.runtime.compose().unwrap_or_default();
+    let resolved = release::resolved(&record).unwrap_or_else(|why| {
+        warnings.push(format!("a rescue may be unable to start {}: `compose config` {why}", record.name));
+        None
+    });
+    warnings.extend(resolved.as_deref().and_then(|resolved| release::unapplied(&record, resolved)));
+    record.images = release::images(&record, resolved.as_deref());
+    let (mut without, mut instant) = (Vec::new(), Vec::new());
+    for database in &spec.databases {
+        let data = data_of(&project, database);
+        let has_files = spec.pause.is_some() && has_files(&record, database, data.as_ref());
+        instant.extend(has_files.then(|| database.name.clone()));
+        // The files of a server are left out only if the dump has all that is in them, and no snapshot is made without it.
+        let is_whole = database.databases.is_empty() && database.exclude.is_empty();
+        if let Some((container, data)) = database.container.clone().zip(data)
+            && is_whole
+            && (has_files || database.required != Some(false))
+        {
+            without.extend((!has_files).then(|| data.clone()));
+            record.dumped.push((container, Top::of(&data)));
+        }
+    }
+    let mut paths = if let Source::Paths(paths) = &options.source { paths.clone() } else { Vec::new() };
+    let added: Vec<PathBuf> = record
+        .paths
+        .iter()
+        .filter(|path| !without.contains(path) && !paths.contains(path))
+        .cloned()
+        .collect();
+    paths.extend(added);
+    let is_below = |data: &&PathBuf| paths.iter().any(|path| data.starts_with(path));
+    options.filter.exclude.extend(without.iter().filter(is_below).map(literal_pattern));
+    options.source = if paths.is_empty() { Source::Attachments } else { Source::Paths(paths) };
+    let (instant, interrupt) = (spec.pause.map(|_| instant), context.interrupt()?.clone());
+    Ok(ProjectContributor { record, resolved, instant, warnings, lacks, interrupt })
+}
+
+/// Says that the compose file is gone, if the job has saved one before. Some projects never have one here, as with Portainer.
+fn lost_file(record: &Record, spec: &ProjectSpec) -> Option<String> {
+    let memory = &spec.known_file;
+    let known = read_text(memory, PATH_MAX_BYTES).ok();
+    let Some(file) = record.compose_files.first().map(|file| file.display().to_string()) else {
+        let is_named = |file: &String| {
+            record
+                .containers
+                .iter()
+                .flat_map(|one| one.labels.values())
+                .any(|label| label.contains(file.as_str()))
+        };
+        return known.filter(is_named).map(|file| {
+            format!(
+                "its compose file {file} is gone; `lifeboat history {file}` shows the snapshots that have it"
+            )
+        });
+    };
+    if known.as_ref() != Some(&file) {
+        let written = memory.parent().map_or(Ok(()), create_private_dir);
+        setbacks::note(
+            written.and_then(|()| atomic_write(memory, file.as_bytes())),
+            "its loss would be only a warning",
+        );
+    }
+    None
+}
+
+/// The data directory of the server of `database`, if that runs in the project.
+fn data_of(project: &Project, database: &DatabaseSettings) -> Option<PathBuf> {
+    let container = database.container.as_ref().filter(|_| database.host.is_none())?;
+    project.data_of(container, Family::of_engine(database.engine()?)?)
+}
+
+/// Whether the project's files have all of `database`. A base backup is still needed, for the log to be replayed on it.
+fn has_files(record: &Record, database: &DatabaseSettings, data: Option<&PathBuf>) -> bool {
+    let container = record.containers.iter().find(|one| database.container.as_ref() == Some(&one.name));
+    match (database.engine(), container) {
+        (None | Some(Engine::Command), _) => false,
+        (Some(engine), _) if engine.is_base_backup() || database.host.is_some() => false,
+        (Some(engine), Some(container)) if engine.is_file() || !container.is_running => {
+            record.written_by(container).next().is_some()
+        }
+        (Some(engine), None) if engine.is_file() => {
+            database.path.as_ref().is_some_and(|path| record.saves(path))
+        }
+        _ => data.is_some_and(|data| record.saves(data)),
+    }
+}

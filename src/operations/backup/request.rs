@@ -1,0 +1,43 @@
+//! What is asked of a backup, beyond the settings of its job.
+
+use std::ffi::OsString;
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+
+use config::excludes::ExcludeArgs;
+use engine::base::time::Timestamp;
+
+/// The options of `lifeboat backup`, whose help explains them.
+#[derive(Debug, Default)]
+pub struct Request {
+    pub sources: Vec<OsString>,
+    pub files_from: Vec<PathBuf>,
+    pub all: bool,
+    pub tag: Vec<String>,
+    pub host: Option<String>,
+    pub time: Option<Timestamp>,
+    pub excludes: ExcludeArgs,
+    pub reading: Reading,
+    pub stream: Stream,
+    pub system: bool,
+    pub with_luks_headers: bool,
+}
+
+#[derive(Debug, Default)]
+pub struct Reading {
+    pub force: bool,
+    pub ignore_ctime: bool,
+    pub ignore_inode: bool,
+    pub with_atime: bool,
+    pub compression: Option<i32>,
+    pub read_concurrency: Option<NonZeroUsize>,
+}
+
+#[derive(Debug, Default)]
+pub struct Stream {
+    pub stdin: bool,
+    pub stdin_name: OsString,
+    pub command: Option<OsString>,
+    pub allow_empty: bool,
+    pub program: Vec<OsString>,
+}

@@ -1,0 +1,345 @@
+//! Turns arguments and configuration into the backups to run.
+
+use std::collections::HashSet;
+use std::ffi::{OsStr, OsString};
+use std::fs::File;
+use std::io::{self, Read};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use config::model::{Job, JobSettings};
+use config::protect::{FreezeSettings, SnapshotSettings};
+use context::Context;
+use context::choosing::own_host;
+use context::exit::Failure;
+use engine::backup::options::{BackupOptions, Source};
+use engine::base::error_kind::ErrorKind;
+use engine::base::time::Clock as _;
+use engine::filter::{Filter, Rules};
+use engine::filter::{FilterOptions, read_exclude_file};
+use engine::sources::catalogue::Leniency;
+use engine::sources::named;
+use engine::sys::clock::SystemClock;
+use engine::sys::dialogue::PatientStdin;
+use engine::sys::file::absolute;
+use engine::sys::stat::FileKind;
+use engine::text::{escape, format};
+use machine::capture::Options;
+use machine::container::pause::script_of;
+use machine::freeze::FreezeSpec;
+use machine::volume::Method;
+use support::schema::mistake::nearest;
+
+use crate::backup::request::Request;
+use crate::backup::spec;
+
+/// Default time limit for a freeze or a pause.
+const DEADLINE: Duration = Duration::from_secs(60);
+const LVM_SIZE: &str = "10%ORIGIN";
+
+/// The jobs to run; a single `None` stands for paths or a stream given on the command line.
+pub fn chosen<'a>(request: &Request, context: &'a Context) -> Result<Vec<Option<Job<'a>>>, Failure> {
+    if !request.stream.program.is_empty() && request.stream.command.is_none() {
+        return Err(Failure::usage("a program after -- needs --command NAME, the name of its output"));
+    }
+    if request.all {
+        let jobs = &context.settings()?.job;
+        return if jobs.is_empty() {
+            Err(Failure::usage("the configuration has no jobs")
+                .hint("put a [job.NAME] into lifeboat.toml; see `lifeboat man lifeboat.toml`"))
+        } else {
+            Ok(jobs.iter().map(|(name, job)| Some((name.as_str(), job))).collect())
+        };
+    }
+    let mut jobs = Vec::new();
+    let mut path = None;
+    for source in &request.sources {
+        match named_job(source, context)? {
+            Some(job) => jobs.push(Some(job)),
+            None => path = path.or(Some(source)),
+        }
+    }
+    match (jobs.first(), path) {
+        (Some(Some((job, _))), Some(path)) => {
+            let path = escape::path(path);
+            Err(Failure::usage(format!(
+                "{job} is a job and {path} is a path; back them up one after the other"
+            )))
+        }
+        (None, _) => Ok(vec![None]),
+        _ if jobs.len() > 1 && !request.files_from.is_empty() => {
+            Err(Failure::usage("--files-from adds paths to one job, not to several"))
+        }
+        _ => Ok(jobs),
+    }
+}
+
+/// What `job` backs up; without one, the paths or the stream of the command line.
+pub fn work(request: &Request, context: &Context, job: Option<Job<'_>>) -> Result<spec::Work, Failure> {
+    let listed = listed(request, context, job.map(|(_, job)| job))?;
+    let source = match job {
+        None => {
+            typed_source(request, request.sources.iter().map(PathBuf::from).chain(listed.clone()).collect())
+        }
+        Some((_, job)) => match &job.stream {
+            Some(_) if !listed.is_empty() => {
+                return Err(Failure::usage("a job that backs up a stream takes no list of files"));
+            }
+            Some(stream) => Source::Command {
+                name: stream.name.clone(),
+                program: stream.program.first().map(OsString::from).unwrap_or_default(),
+                arguments: stream.program.iter().skip(1).map(OsString::from).collect(),
+            },
+            None if !listed.is_empty() => Source::Paths([job.sources.clone(), listed.clone()].concat()),
+            None if job.sources.is_empty() && (!job.database.is_empty() || job.system == Some(true)) => {
+                Source::Attachments
+            }
+            None => Source::Paths(job.sources.clone()),
+        },
+    };
+    let settings = job.map(|(_, job)| job);
+    let all = context.settings()?.job.values().flat_map(|job| &job.database);
+    let options = options(request, context, job, source)?;
+    if let Some(path) = first_excluded(&listed, &options.filter) {
+        context.output.warning(&format!("excludes do not apply to the paths in a list, so {} and any others like it are backed up; filter the \
+             list instead", escape::path(path)));
+    }
+    Ok(spec::Work {
+        options,
+        project: job.map_or(Ok(None), |job| project(job, context))?,
+        project_record: None,
+        dumps: Vec::new(),
+        system: system(request, settings)?,
+        boot: settings.map(JobSettings::boot_wishes).unwrap_or_default(),
+        freeze: job.and_then(|(name, job)| Some(freeze_spec(name, job.freeze.as_ref()?))),
+        volumes: settings.and_then(|job| job.snapshot.as_ref()).map(method),
+        all_dumps: all.filter_map(|one| Some((one.engine()?, one.host.clone()))).collect(),
+    })
+}
+
+fn project((name, job): Job<'_>, context: &Context) -> Result<Option<spec::ProjectSpec>, Failure> {
+    let Some(project) = job.compose.clone() else { return Ok(None) };
+    let pause = (job.pause == Some(true)).then(|| job.pause_limit.unwrap_or(DEADLINE));
+    let script = script_of(&context.state_dir()?, name);
+    let known_file = context.state_dir()?.join("compose-files").join(script.file_stem().unwrap_or_default());
+    Ok(Some(spec::ProjectSpec { name: project, databases: job.database.clone(), pause, script, known_file }))
+}
+
+/// The patterns of `filter`.
+pub(super) fn rules(filter: &FilterOptions) -> Result<Rules, Failure> {
+    let filter = Filter::new(filter.clone()).map_err(|error| Failure::usage(error.to_string()))?;
+    Ok(filter.kept().unwrap_or_default())
+}
+
+/// The paths in the lists of the job and of `--files-from`.
+fn listed(request: &Request, context: &Context, job: Option<&JobSettings>) -> Result<Vec<PathBuf>, Failure> {
+    let mut paths = Vec::new();
+    for file in job.into_iter().flat_map(|job| &job.files_from).chain(&request.files_from) {
+        let name = format!("the list {}", escape::path(file));
+        let list = read_list(file, context).map_err(|error| {
+            let kind =
+                if context.interrupt_flag().is_set() { ErrorKind::Interrupted } else { ErrorKind::Usage };
+            Failure::new(kind, format!("cannot read {name}: {error}"))
+        })?;
+        let found = named::paths(&list, &context.environment.home());
+        let found = found.map_err(|why| Failure::usage(format!("cannot read {name}: {why}")))?;
+        // The program that writes the list may have failed, and the other sources would hide that.
+        if found.is_empty() {
+            return Err(Failure::usage(format!("{name} names no path, so nothing is backed up")));
+        }
+        paths.extend(found);
+    }
+    Ok(paths)
+}
+
+/// The first of the `listed` paths that a pattern would leave out, if it were not a source.
+fn first_excluded<'p>(listed: &'p [PathBuf], rules: &FilterOptions) -> Option<&'p PathBuf> {
+    if listed.is_empty() || rules.exclude.len() + rules.iexclude.len() + rules.exclude_files.len() == 0 {
+        return None;
+    }
+    let (rules, mut seen) = (Filter::new(rules.clone()).ok()?.of_stored(), HashSet::new());
+    let is_out = |path: &Path, kind| rules.judge_unseen(path.as_os_str().as_bytes(), Some(kind)).is_some();
+    listed.iter().find(|path| {
+        let path = absolute(path);
+        let mut above = path
+            .ancestors()
+            .skip(1)
+            .take_while(|one| one.parent().is_some() && seen.insert(one.to_path_buf()));
+        is_out(&path, FileKind::File) || above.any(|one| is_out(one, FileKind::Dir))
+    })
+}
+
+fn read_list(file: &Path, context: &Context) -> io::Result<Vec<u8>> {
+    let input: Box<dyn Read> = if file == Path::new("-") {
+        Box::new(PatientStdin::open(context.interrupt_flag())?)
+    } else {
+        Box::new(File::open(file)?)
+    };
+    let mut list = Vec::new();
+    if input.take(named::MAX_BYTES + 1).read_to_end(&mut list)? as u64 > named::MAX_BYTES {
+        let limit = format::size(named::MAX_BYTES);
+        return Err(io::Error::other(format!(
+            "it is longer than {limit}; name directories instead of files"
+        )));
+    }
+    Ok(list)
+}
+
+/// The job called `source`, or `None` for a path. If jobs are configured, a bare word that names no file,
+/// or looks like a mistyped job, is an error.
+fn named_job<'a>(source: &OsStr, context: &'a Context) -> Result<Option<Job<'a>>, Failure> {
+    let is_word = |name: &&str| !name.contains('/') && !matches!(*name, "." | "..");
+    let Some(name) = source.to_str().filter(is_word) else { return Ok(None) };
+    let jobs = &context.settings()?.job;
+    if let Some((name, job)) = jobs.get_key_value(name) {
+        return Ok(Some((name, job)));
+    }
+    if jobs.is_empty() {
+        return Ok(None);
+    }
+    let names: Vec<&str> = jobs.keys().map(String::as_str).collect();
+    let meant = nearest(name, names.iter().copied()).map(|near| format!("did you mean {near}? "));
+    let word = escape::shell(name);
+    if meant.is_none() && std::fs::symlink_metadata(name).is_ok() {
+        context.output.warning(&format!("there is no job {name}, so it is taken as a path; write ./{word}"));
+        return Ok(None);
+    }
+    let (meant, names) = (meant.unwrap_or_default(), names.join(", "));
+    Err(Failure::usage(format!("there is no job {name}"))
+        .hint(format!("{meant}the jobs are: {names}; write ./{word} for a file or directory")))
+}
+
+fn typed_source(request: &Request, paths: Vec<PathBuf>) -> Source {
+    let stream = &request.stream;
+    if stream.stdin {
+        return Source::Stdin { name: stream.stdin_name.to_string_lossy().into_owned() };
+    }
+    match &stream.command {
+        Some(name) => Source::Command {
+            name: name.to_string_lossy().into_owned(),
+            program: stream.program.first().cloned().unwrap_or_default(),
+            arguments: stream.program.iter().skip(1).cloned().collect(),
+        },
+        None if paths.is_empty() && request.system => Source::Attachments,
+        None => Source::Paths(paths),
+    }
+}
+
+fn options(
+    request: &Request,
+    context: &Context,
+    job: Option<Job<'_>>,
+    source: Source,
+) -> Result<BackupOptions, Failure> {
+    let defaults = &context.settings()?.defaults;
+    let settings = job.map(|(_, job)| job);
+    let flag = |typed: bool, configured: Option<bool>| typed || configured.unwrap_or(false);
+    let host = match request.host.as_ref().or(settings.and_then(|job| job.host.as_ref())) {
+        Some(host) => host.clone(),
+        None => own_host(context)?,
+    };
+    let reading = &request.reading;
+    let mut tags = request.tag.clone();
+    tags.extend(settings.into_iter().flat_map(|job| job.tags.iter().cloned()));
+    let concurrency = reading
+        .read_concurrency
+        .map(Into::into)
+        .or(settings.and_then(|job| job.read_concurrency))
+        .or(defaults.read_concurrency);
+    let level = reading.compression.or(settings.and_then(|job| job.compression)).or(defaults.compression);
+    Ok(BackupOptions {
+        source,
+        filter: filter(request, context, settings)?,
+        host,
+        user: context.environment.get("USER").map(|user| user.to_string_lossy().into_owned()),
+        job: job.map(|(name, _)| name.to_owned()),
+        tags,
+        time: request.time,
+        force: reading.force,
+        leniency: Leniency {
+            ignore_ctime: flag(reading.ignore_ctime, settings.and_then(|job| job.ignore_ctime)),
+            ignore_inode: flag(reading.ignore_inode, settings.and_then(|job| job.ignore_inode)),
+        },
+        with_atime: flag(reading.with_atime, settings.and_then(|job| job.with_atime)),
+        level: level.unwrap_or(0),
+        allow_empty: request.stream.allow_empty
+            || settings.and_then(|job| job.stream.as_ref()).is_some_and(|stream| stream.allow_empty),
+        threads: concurrency.unwrap_or(0),
+        tool: format!("lifeboat {}", env!("CARGO_PKG_VERSION")),
+    })
+}
+
+fn filter(
+    request: &Request,
+    context: &Context,
+    settings: Option<&JobSettings>,
+) -> Result<FilterOptions, Failure> {
+    let excludes = &request.excludes;
+    let default = JobSettings::default();
+    let job = settings.unwrap_or(&default);
+    let text = |name: &OsString| {
+        name.clone()
+            .into_string()
+            .map_err(|name| Failure::usage(format!("{} is not UTF-8 text", escape::path(&name))))
+    };
+    let texts = |names: &[OsString]| names.iter().map(text).collect::<Result<Vec<String>, Failure>>();
+    let joined = |first: &[String], second: Vec<String>| first.iter().cloned().chain(second).collect();
+    let mut exclude_files = Vec::new();
+    for path in job.exclude_files.iter().chain(&excludes.exclude_file) {
+        let read = read_exclude_file(path);
+        exclude_files
+            .push(read.map_err(|error| Failure::of(ErrorKind::Usage, &error).context("the exclude file"))?);
+    }
+    Ok(FilterOptions {
+        exclude: joined(&job.exclude, excludes.exclude.clone()),
+        iexclude: joined(&job.iexclude, excludes.iexclude.clone()),
+        exclude_files,
+        exclude_caches: excludes.exclude_caches || job.exclude_caches.unwrap_or(false),
+        exclude_if_present: joined(&job.exclude_if_present, texts(&excludes.exclude_if_present)?),
+        larger_than: excludes.exclude_larger_than.or(job.exclude_larger_than).filter(|limit| *limit > 0),
+        nodump: excludes.nodump || job.nodump.unwrap_or(false),
+        xattr_names: joined(&job.exclude_xattrs, texts(&excludes.exclude_xattr)?),
+        one_file_system: excludes.one_file_system || job.one_file_system.unwrap_or(false),
+        ignore_files: true,
+        own: context.repository_directories(settings),
+        home: context.environment.home(),
+    })
+}
+
+/// How the system's state is captured, if that is asked for.
+fn system(request: &Request, job: Option<&JobSettings>) -> Result<Option<Options>, Failure> {
+    let flag = |typed: bool, configured: Option<bool>| typed || configured.unwrap_or(false);
+    let keeps_luks_headers = flag(request.with_luks_headers, job.and_then(|job| job.luks_headers));
+    if !flag(request.system, job.and_then(|job| job.system)) {
+        return if request.with_luks_headers {
+            Err(Failure::usage("--with-luks-headers needs --system"))
+        } else {
+            Ok(None)
+        };
+    }
+    Ok(Some(Options { keeps_luks_headers, ..Options::new(SystemClock.now()) }))
+}
+
+fn freeze_spec(name: &str, settings: &FreezeSettings) -> FreezeSpec {
+    FreezeSpec {
+        freeze: settings.freeze.clone(),
+        thaw: settings.thaw.clone(),
+        deadline: settings.deadline.unwrap_or(DEADLINE),
+        variables: vec![("LIFEBOAT_JOB".into(), name.into())],
+    }
+}
+
+fn method(settings: &SnapshotSettings) -> Method {
+    match settings.kind.as_str() {
+        "btrfs" => Method::Btrfs,
+        "zfs" => Method::Zfs,
+        "lvm" => Method::Lvm { size: settings.size.clone().unwrap_or_else(|| LVM_SIZE.into()) },
+        _ => Method::Commands {
+            of: settings.of.clone().unwrap_or_default(),
+            create: settings.create.clone(),
+            path: settings.path.clone().unwrap_or_default(),
+            remove: settings.remove.clone(),
+        },
+    }
+}

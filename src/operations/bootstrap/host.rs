@@ -1,0 +1,66 @@
+//! Finds the lost host whose configuration is wanted.
+
+use config::environment;
+use context::Context;
+use context::choosing::own_host;
+use context::exit::Failure;
+use context::published::CONFIGURATION;
+use engine::base::error_kind::ErrorKind;
+use engine::repo::open::Repository;
+use engine::text::escape::{self, shell};
+use engine::text::format;
+use recovery::runbook::library;
+
+const WHICH: &str =
+    "choose the configuration for this machine; `rescue` can restore every host with any of them";
+
+/// Picks the lost host: `named`, else the only candidate, else this machine, else the user is asked.
+pub fn lost(
+    named: Option<&str>,
+    repository: &Repository,
+    context: &Context,
+) -> Result<Option<String>, Failure> {
+    let published = library::published_files(repository.client())?;
+    let mut hosts: Vec<String> =
+        published.into_iter().filter(|(file, _)| file == CONFIGURATION).map(|(_, host)| host).collect();
+    if let Some(named) = named {
+        if hosts.iter().any(|host| host == named) {
+            return Ok(Some(named.to_owned()));
+        }
+        let there = if hosts.is_empty() { "none".to_owned() } else { hosts.join(", ") };
+        return Err(Failure::usage(format!("the repository has no configuration of host {named}"))
+            .hint(format!("choose with --host; hosts with a configuration: {there}")));
+    }
+    if hosts.len() < 2 {
+        return Ok(hosts.pop());
+    }
+    let own = own_host(context)?;
+    if hosts.contains(&own) {
+        return Ok(Some(own));
+    }
+    let dated: Vec<(&String, String)> =
+        hosts.iter().map(|host| (host, published_when(host, repository))).collect();
+    if !context.output.json {
+        let list: String =
+            dated.iter().map(|(host, when)| format!("  {}, {when}\n", escape::text(host))).collect();
+        let heading = "The repository has these configurations; `rescue` restores every host with any";
+        match context.output.answer(&format!("{heading}:\n{list}Which one is for this machine? "), "") {
+            Ok(typed) if hosts.contains(&typed) => return Ok(Some(typed)),
+            Err(failure) if failure.kind() == ErrorKind::Interrupted => return Err(failure),
+            _ => {}
+        }
+    }
+    let words = environment::typed_words().map(|word| shell(&word));
+    let command = words.collect::<Vec<_>>().join(" ");
+    let commands = dated.iter().map(|(host, when)| format!("\n  {command} --host {}  # {when}", shell(host)));
+    Err(Failure::usage("the repository has the configurations of several hosts")
+        .hint(format!("{WHICH}:{}", commands.collect::<String>())))
+}
+
+fn published_when(host: &str, repository: &Repository) -> String {
+    let name = format!("{CONFIGURATION}@{host}");
+    match library::fetch(repository.client(), repository.keyring(), &name, None) {
+        Ok(found) => format!("published {}", format::timestamp(found.time)),
+        Err(_) => "which cannot be read".into(),
+    }
+}

@@ -1,0 +1,209 @@
+//! Brings a lost machine's configuration back from its repository.
+//!
+//! It needs a repository's address and a key, and ends with the commands to type next. Anything that cannot
+//! be restored is reported and does not stop the rest: the data can be restored without any configuration.
+
+pub mod host;
+pub mod key;
+pub mod next;
+
+use std::path::{Path, PathBuf};
+
+use config::global::opening_options;
+use config::model::Settings;
+use context::Context;
+use context::choosing::{self, FilterArgs};
+use context::exit::Failure;
+use context::published::{CONFIGURATION, RUNBOOKS, mark_recovered};
+use context::secrets::OtherKeys;
+use context::{missing_jobs, opening};
+use engine::base::role::Role;
+use engine::base::saved;
+use engine::repo::open::Repository;
+use engine::sys::file::{absolute, atomic_write, create_private_dir};
+use engine::text::escape;
+use recovery::runbook::library;
+use serde::Serialize;
+
+/// The options of `lifeboat bootstrap`, whose help explains them.
+#[derive(Clone, Debug)]
+pub struct Request {
+    pub url: Option<String>,
+    pub host: Option<String>,
+    pub fingerprint: Option<String>,
+    pub force: bool,
+}
+
+#[derive(Serialize)]
+pub struct BroughtBack {
+    schema: &'static str,
+    pub location: String,
+    fingerprint: String,
+    /// As `init` shows it, so that the two can be compared.
+    #[serde(skip)]
+    pub shown_fingerprint: String,
+    pub host: Option<String>,
+    pub written: Vec<PathBuf>,
+    /// What must be entered again on this machine.
+    pub missing: Vec<String>,
+    pub problems: Vec<String>,
+    /// The commands to type.
+    pub next: Vec<String>,
+    #[serde(skip)]
+    pub take_over: Option<String>,
+    /// The other hosts that have backups.
+    pub others: Vec<String>,
+}
+
+/// Runs the bootstrap. If `kit` is a kit's passphrase file, the restored configuration is pointed at it.
+pub fn bring_back(request: &Request, kit: Option<&Path>, context: &Context) -> Result<BroughtBack, Failure> {
+    // A file that is named but missing is the one to write.
+    let named = config::locate(context.global.config.as_deref(), &context.environment);
+    if named.is_some_and(|path| !path.exists()) {
+        context.fall_back_on(Settings::default());
+    }
+    let (url, repository) = open(request, context)?;
+    let path = destination(context)?;
+    let mut problems = Vec::new();
+    let host = host::lost(request.host.as_deref(), &repository, context)?;
+    if host.is_none() {
+        problems.push("no configuration was published (`lifeboat config publish`)".to_owned());
+    }
+    let mut files = fetch(host.as_deref(), &path, &repository, &mut problems)?;
+    install(&mut files, (&url, kit), &path, request.force, context)?;
+    let mut settings = Settings::default();
+    if files.iter().any(|(file, _)| *file == path) {
+        match config::load(&path, &context.environment) {
+            Ok(loaded) => settings = loaded,
+            Err(error) => problems.push(error.to_string()),
+        }
+    }
+    let missing = next::missing(&settings);
+    let snapshot_list = choosing::select(context, &repository, &[], &FilterArgs::default())?;
+    let options = opening_options(request.url.as_deref(), &context.global);
+    if let Some(host) = &host {
+        let lacking = missing_jobs::missing(context, &repository, &snapshot_list, Some(host))?;
+        let findings = lacking.into_iter().flat_map(|(_, job)| job.findings);
+        problems.extend(findings.map(|finding| format!("{}: {}", finding.what, finding.why)));
+    }
+    let (next, others) = next::commands(&snapshot_list, host.as_deref(), &settings, &options);
+    Ok(BroughtBack {
+        schema: "lifeboat.bootstrap/1",
+        location: repository.client().location(),
+        fingerprint: repository.config().fingerprint().to_hex(),
+        shown_fingerprint: repository.config().fingerprint().to_string(),
+        take_over: host.as_deref().and_then(|host| next::take_over(&snapshot_list, host, &options)),
+        host,
+        written: files.into_iter().map(|(path, _)| path).collect::<Vec<_>>(),
+        missing,
+        problems,
+        next,
+        others,
+    })
+}
+
+/// Opens the repository and returns it with its URL.
+fn open(request: &Request, context: &Context) -> Result<(String, Repository), Failure> {
+    let mut choice = match &request.url {
+        Some(url) => context.other_repository(url, &OtherKeys::default())?,
+        None => context.repository(None)?,
+    };
+    choice.as_of = context.global.as_of;
+    choice.fingerprint = request.fingerprint.clone().or(choice.fingerprint);
+    let repository = opening::chosen(context, &choice, Role::Restorer)?;
+    repository.keyring().need(Role::Restorer, "bringing a machine back")?;
+    Ok((choice.url, repository))
+}
+
+/// Where to write the configuration: the file in use, or else the first default location.
+pub fn destination(context: &Context) -> Result<PathBuf, Failure> {
+    let used = config::locate(context.global.config.as_deref(), &context.environment);
+    let path = used.or_else(|| config::usual_places(&context.environment).into_iter().next());
+    let path = path
+        .ok_or_else(|| Failure::usage("there is no directory for a configuration; name one with --config"))?;
+    // Make the path absolute: a bare file name has no parent directory to create.
+    Ok(absolute(path))
+}
+
+/// Fetches all runbooks and the files published by `host`, each with its destination path.
+fn fetch(
+    host: Option<&str>,
+    path: &Path,
+    repository: &Repository,
+    problems: &mut Vec<String>,
+) -> Result<Vec<(PathBuf, String)>, Failure> {
+    let client = repository.client();
+    let dir = path.parent().unwrap_or(Path::new("/"));
+    let own = library::published_files(client)?.into_iter().filter(|(_, of)| Some(of.as_str()) == host);
+    let mut wanted: Vec<(String, PathBuf)> = own
+        .map(|(file, host)| {
+            let place = if file == CONFIGURATION { path.to_owned() } else { dir.join(&file) };
+            (format!("{file}@{host}"), place)
+        })
+        .collect();
+    for name in library::published_names(client)? {
+        let place = dir.join(RUNBOOKS).join(format!("{name}.toml"));
+        wanted.push((name, place));
+    }
+    let mut files = Vec::new();
+    for (name, place) in wanted {
+        match library::fetch(client, repository.keyring(), &name, None) {
+            Ok(found) => files.push((place, found.published.text)),
+            Err(error) => problems.push(Failure::from(&error).context(&name).message().to_owned()),
+        }
+    }
+    Ok(files)
+}
+
+/// Points this machine's configuration at the repository `url` again, after a rescue has overwritten it with
+/// the lost machine's.
+pub fn keep_address(url: &str, context: &Context) -> Result<(), Failure> {
+    let path = destination(context)?;
+    let Ok(mut text) = config::read(&path) else { return Ok(()) };
+    if let Some(old) = key::name(&mut text, (url, None), &path, &context.environment) {
+        atomic_write(&path, text.as_bytes())?;
+        let (old, new, path) = (escape::text(&old), escape::text(url), escape::path(&path));
+        context
+            .output
+            .note(&format!("backups still go to {new}, not to {old}; see `url` in the restored {path}"));
+    }
+    Ok(())
+}
+
+/// Writes `files`, with the configuration at `path` pointed at the repository that was opened.
+fn install(
+    files: &mut [(PathBuf, String)],
+    (url, kit): (&str, Option<&Path>),
+    path: &Path,
+    force: bool,
+    context: &Context,
+) -> Result<(), Failure> {
+    let Some((_, text)) = files.iter_mut().find(|(file, _)| file == path) else { return write(files, force) };
+    let moved = key::name(text, (url, kit), path, &context.environment);
+    write(files, force)?;
+    if let Some(old) = moved {
+        let (old, new, path) = (escape::text(&old), escape::text(url), escape::path(path));
+        context.output.note(&format!("backups now go to {new} instead of {old}; see `url` in {path}"));
+    }
+    mark_recovered(context)
+}
+
+/// Writes all files, or none if an existing one differs.
+fn write(files: &[(PathBuf, String)], force: bool) -> Result<(), Failure> {
+    let differs = |(path, text): &&(PathBuf, String)| {
+        path.symlink_metadata().is_ok()
+            && !std::fs::read(path).is_ok_and(|there| saved::is_same(&there, text.as_bytes()))
+    };
+    if let Some((path, _)) = files.iter().find(differs).filter(|_| !force) {
+        return Err(Failure::usage(format!(
+            "{} exists and differs; nothing was written",
+            escape::path(path)
+        ))
+        .hint("--force replaces it; --config FILE writes to another place"));
+    }
+    for (path, text) in files {
+        path.parent().map_or(Ok(()), create_private_dir)?;
+        atomic_write(path, text.as_bytes())?;
+    }
+    Ok(())
+}

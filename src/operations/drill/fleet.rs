@@ -1,0 +1,99 @@
+//! What the roster says about a drill: which hosts to leave out, whom it misses, and their objectives.
+
+use context::Context;
+use context::choosing;
+use context::exit::Failure;
+use context::missing_jobs::{Missing, lacking};
+use engine::base::error_kind::ErrorKind;
+use engine::base::time::Timestamp;
+use engine::repo::open::Repository;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::choose::{SnapshotList, host_of};
+use monitoring::health::objectives::Objectives;
+use monitoring::health::picture::title;
+use monitoring::health::roster::{Entry, covering, host_name};
+use monitoring::health::seen::NO_JOB;
+use recovery::rescue::record::{Problem, Rehearsal};
+
+use crate::drill::Request;
+use crate::status::health;
+
+/// The jobs of other hosts, each with whether a table `[fleet.NAME]` covers it.
+#[derive(Default)]
+pub struct Others(Vec<(Entry, bool)>);
+
+impl Others {
+    pub fn read(context: &Context, repository: &Repository, list: &SnapshotList) -> Result<Self, Failure> {
+        let name = context.repository(None)?.title();
+        let seen = match health::glance(repository, &name, list) {
+            Ok(seen) => seen,
+            // A drill is most wanted when something is damaged, and reports that itself.
+            Err(failure) if failure.kind() == ErrorKind::Damage => {
+                context
+                    .output
+                    .warning(&format!("the objectives of other hosts are unknown: {}", failure.message()));
+                return Ok(Self::default());
+            }
+            Err(failure) => return Err(failure),
+        };
+        let knowledge = health::knowledge(context, false)?;
+        // A machine without jobs, such as a CI runner, is no host, whatever it is called.
+        let is_visitor = context.settings()?.job.is_empty();
+        let is_other = |entry: &Entry| is_visitor && entry.job != NO_JOB || !knowledge.is_own(entry);
+        let with_cover = |entry: Entry| {
+            let policies = covering(&knowledge.policies, &name, host_name(&entry.host), &entry.job);
+            let is_covered =
+                policies.iter().any(|policy| policy.is_fleet) && entry.host != choosing::host(context);
+            (entry, is_covered)
+        };
+        Ok(Self(knowledge.roster(&seen).into_iter().filter(is_other).map(with_cover).collect()))
+    }
+
+    fn find(&self, host: &str, job: Option<&str>) -> Option<&(Entry, bool)> {
+        let of_job = || self.0.iter().filter(|(entry, _)| entry.job == job.unwrap_or(NO_JOB));
+        of_job()
+            .find(|(entry, _)| entry.host == host)
+            .or_else(|| of_job().find(|(entry, _)| entry.host == host_name(host)))
+    }
+
+    /// Whether `snapshot` is of a job that is retired or paused. Such a one is drilled only if its host is named.
+    pub fn rests(&self, snapshot: &Snapshot) -> bool {
+        let of_host = || self.0.iter().filter(|(entry, _)| host_name(&entry.host) == snapshot.host);
+        match self.find(&host_of(snapshot), snapshot.job.as_deref()) {
+            Some((entry, _)) => entry.rest.is_some(),
+            None => of_host().next().is_some() && of_host().all(|(entry, _)| entry.rest.is_some()),
+        }
+    }
+
+    pub fn covers(&self, snapshot: &Snapshot) -> bool {
+        self.find(&host_of(snapshot), snapshot.job.as_deref()).is_some_and(|(_, is_covered)| *is_covered)
+    }
+
+    /// Brings `missing` in line with the roster: resting jobs are not missed, and those that never began are.
+    pub fn correct(&self, missing: &mut Vec<Missing>, request: &Request, now: Timestamp) {
+        let rests = |(host, job): &Missing| {
+            self.find(host, job.job.as_deref()).is_some_and(|(entry, _)| entry.rest.is_some())
+        };
+        missing.retain(|job| !rests(job));
+        for (entry, is_covered) in self.0.iter().filter(|(entry, _)| entry.has_never_begun(now)) {
+            let mut job = lacking(&entry.host, &entry.job, "there is no backup of it", Problem::NoBackup);
+            job.name = title(&entry.host, &entry.job);
+            job.job.take_if(|name| name == NO_JOB);
+            let is_asked = |name: &String| [&entry.host, &entry.job, &job.name].contains(&name);
+            let is_wanted =
+                request.is_of_all() || request.fleet && *is_covered || request.names.iter().any(is_asked);
+            if is_wanted && missing.iter().all(|(_, other)| other.name != job.name) {
+                missing.push((entry.host.clone(), job));
+            }
+        }
+    }
+
+    /// The objectives of another host's job, and whether it rests.
+    pub fn objectives(&self, rehearsal: &Rehearsal) -> Option<(Objectives, bool)> {
+        let (host, job) = (&rehearsal.snapshots.first()?.host, rehearsal.job.as_deref());
+        // The name tells the machine, if several share the host's.
+        let of_machine = self.0.iter().find(|(entry, _)| title(&entry.host, &entry.job) == rehearsal.name);
+        let (entry, _) = of_machine.or_else(|| self.find(host, job))?;
+        Some((entry.objectives.clone(), entry.rest.is_some()))
+    }
+}

@@ -1,0 +1,139 @@
+//! The end of a drill or a rescue: signs, stores and shows its record, and notifies people about each job.
+
+use std::path::Path;
+
+use context::Context;
+use context::choosing;
+use context::exit::{CommandResult, Failure};
+use engine::base::time::Timestamp;
+use engine::repo::open::Repository;
+use engine::sys::process;
+use engine::text::escape;
+use machine::parse::names::parse_os_release;
+use monitoring::health::objectives::Objectives;
+use monitoring::health::record::Attempt;
+use monitoring::notify::alarm::advice;
+use monitoring::notify::event::Outcome as EventOutcome;
+use recovery::drill::boot::has_failed_to_boot;
+use recovery::drill::record::{Drill, SCHEMA};
+use recovery::drill::report::summary;
+use recovery::drill::{evidence, saved};
+use recovery::rescue::disks::BOOT;
+use recovery::rescue::record::{Finding, Rehearsal, Verdict};
+
+use crate::notify::standing::is_seen;
+use crate::notify::{self, Activity};
+
+const FINDINGS_LISTED_MAX: usize = 20;
+
+/// Shows the record that was kept in this file, before the advice that follows from it.
+pub type Show = fn(&Drill, &Path, &Context) -> CommandResult;
+
+/// Records one rehearsal of the drill `id`, and raises its event.
+pub fn record_and_notify(one: &Rehearsal, id: &str, of_repository: &Activity, context: &Context) {
+    let own = choosing::host(context);
+    // A job without a backup has its host only in its name.
+    let job = one.job.as_ref().and_then(|name| context.settings().ok()?.job.get(name));
+    let host = job.and_then(|job| job.host.as_deref()).unwrap_or(&own);
+    let is_of_other =
+        one.snapshots.is_empty() && one.name.split_once('/').is_some_and(|(its, _)| its != host);
+    let is_own = !is_of_other && one.snapshots.iter().all(|tested| tested.host == own);
+    let name = one.job.clone().filter(|_| is_own).unwrap_or_else(|| one.name.clone());
+    let mut activity = Activity { name, job: one.job.clone(), ..of_repository.clone() };
+    activity.figures.recovery_seconds =
+        (!one.is_sample && !one.snapshots.is_empty()).then_some(one.rto_seconds);
+    let is_rescue = activity.kind == "restore";
+    // What a whole drill has found may lie outside the sample, so only another whole one can show that it is gone.
+    let is_open = |last: &Attempt| {
+        matches!(last.outcome, EventOutcome::Partial | EventOutcome::Damage) && !last.figures.is_sample
+    };
+    let is_failure_open =
+        one.is_sample && notify::last_attempt(context, &activity).is_some_and(|last| is_open(&last));
+    if is_failure_open && matches!(one.verdict(), Verdict::Passed | Verdict::ObjectiveMissed) {
+        let name = escape::text(&one.name);
+        return context.output.note(&format!(
+            "the last whole drill of {name} has failed, and stands until a whole one passes"
+        ));
+    }
+    activity.figures.is_sample = one.is_sample && !is_failure_open;
+    let (outcome, recorded) = match one.verdict() {
+        // Nobody can make a real recovery quicker afterwards, or its data younger. The report has the figures.
+        Verdict::ObjectiveMissed if is_rescue => (EventOutcome::Ok, EventOutcome::Ok),
+        Verdict::Passed => (EventOutcome::Ok, EventOutcome::Ok),
+        // The data was restored, so record a success; the recorded metrics still show the time taken.
+        Verdict::ObjectiveMissed => (EventOutcome::Missed, EventOutcome::Ok),
+        Verdict::Partial => (EventOutcome::Partial, EventOutcome::Partial),
+        Verdict::Damage => (EventOutcome::Damage, EventOutcome::Damage),
+    };
+    activity.says = (outcome == EventOutcome::Missed).then(|| "missed an objective".into());
+    let line = |finding: &Finding| format!("{}: {}\n", finding.what, finding.why);
+    let text: String = one.findings.iter().take(FINDINGS_LISTED_MAX).map(line).collect();
+    let status = one.verdict().kind().map_or(0, |kind| kind.exit_status());
+    notify::note(context, &activity, recorded, status, &text);
+    let has_failed = has_failed_to_boot(one);
+    let is_of_boot = one.boot.is_some() || has_failed && !is_rescue;
+    if is_of_boot {
+        // A record of its own, which later drills of files alone leave as it is.
+        let (outcome, status) = if has_failed { (recorded, status) } else { (EventOutcome::Ok, 0) };
+        notify::note(context, &Activity { kind: BOOT, ..activity.clone() }, outcome, status, &text);
+    }
+    let command = match one.verdict() {
+        Verdict::Passed => return notify::tell(context, &activity, outcome, &text),
+        Verdict::Partial if is_rescue && is_seen(context, &activity) => return,
+        Verdict::Damage if !is_of_boot => "lifeboat check --read-data".to_owned(),
+        _ => format!("lifeboat drill report {id}"),
+    };
+    notify::tell(context, &activity, outcome, &advice(&text, &command));
+}
+
+/// The record of a drill or rescue on this machine, without its results.
+pub fn begun(id: String, started: Timestamp, repository: &Repository) -> Drill {
+    Drill {
+        schema: SCHEMA.into(),
+        id,
+        host: process::host_name(),
+        system: system(),
+        tool: env!("CARGO_PKG_VERSION").into(),
+        repository: repository.client().location(),
+        started,
+        finished: started,
+        ..Drill::default()
+    }
+}
+
+/// Signs `drill`, stores it on this machine and in the repository, and shows it.
+pub fn keep(
+    drill: &mut Drill,
+    repository: &Repository,
+    state_dir: &Path,
+    context: &Context,
+    show: Show,
+) -> Result<(), Failure> {
+    drill.summary = summary(drill);
+    let envelope = evidence::sign(repository, drill)?;
+    let file = saved::put(state_dir, drill, &envelope)?;
+    if context.global.as_of.is_some() {
+        context.output.note("the evidence is kept on this machine only, because --as-of changes nothing");
+    } else if let Err(error) = evidence::publish(repository, drill, &envelope) {
+        let failure = Failure::from(&error);
+        let told = escape::text(failure.message());
+        // The store's advice to try again would repeat the whole rescue.
+        let why = told.split("; ").next().unwrap_or_default();
+        context.output.warn(&format!("the evidence is kept on this machine only: {why}"));
+    }
+    show(drill, &file, context).map(drop)
+}
+
+/// The operating system of this machine.
+pub fn system() -> String {
+    let release = std::fs::read_to_string("/etc/os-release").unwrap_or_default();
+    let title = parse_os_release(&release).title;
+    if title.is_empty() { std::env::consts::OS.to_owned() } else { title }
+}
+
+/// The job's objectives, falling back to the global objectives.
+pub fn objectives(context: &Context, job: Option<&str>) -> Objectives {
+    let Ok(settings) = context.settings() else { return Objectives::default() };
+    let job = job.and_then(|name| settings.job.get(name));
+    job.map_or_else(|| settings.objectives.clone(), |job| job.objectives.clone())
+}

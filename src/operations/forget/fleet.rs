@@ -1,0 +1,85 @@
+//! What the roster says about forgetting the snapshots of other hosts: whose policy applies, and to whom none.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use config::model::JobSettings;
+use config::retention::RetentionSettings;
+use context::Context;
+use context::exit::Failure;
+use engine::maintain::retention::groups::Group;
+use engine::repo::open::Repository;
+use monitoring::health::knowledge::Knowledge;
+use monitoring::health::picture::title;
+use monitoring::health::roster::{Entry, State, covering};
+use monitoring::health::seen::NO_JOB;
+
+use crate::status::health;
+
+/// The jobs of other hosts in one repository.
+pub struct Others {
+    repository: String,
+    knowledge: Knowledge,
+    entries: Vec<Entry>,
+}
+
+impl Others {
+    /// `None` if all `groups` are this machine's, which saves a lone machine the requests.
+    pub fn read(
+        context: &Context,
+        (repository, job): (&Repository, Option<&JobSettings>),
+        groups: &[Group],
+    ) -> Result<Option<Self>, Failure> {
+        let (knowledge, name) = (health::knowledge(context, false)?, context.repository(job)?.title());
+        if groups.iter().all(|group| group.host == knowledge.host) {
+            return Ok(None);
+        }
+        let mut entries = knowledge.roster(&health::look(repository, &name)?.0);
+        entries.retain(|entry| !knowledge.is_own(entry));
+        Ok(Some(Self { repository: name, knowledge, entries }))
+    }
+
+    /// The entry of the group's job. Backups without a job go by any entry of their host.
+    fn entry(&self, group: &Group) -> Option<&Entry> {
+        let of_host =
+            self.entries.iter().filter(|entry| entry.host == group.title || entry.host == group.host);
+        let mut of_job = of_host.filter(|entry| group.job.as_ref().is_none_or(|job| *job == entry.job));
+        if group.job.is_some() { of_job.next() } else { of_job.min_by_key(|entry| entry.rest.is_some()) }
+    }
+
+    /// Whether the group's job has ended for good, so that its snapshots stay as they are.
+    pub fn has_ended(&self, group: &Group) -> bool {
+        self.entry(group)
+            .and_then(|entry| entry.rest.as_ref())
+            .is_some_and(|rest| rest.state != State::Paused)
+    }
+
+    /// The age at which the group's job is overdue, by its own objective.
+    pub fn overdue_after(&self, group: &Group) -> Option<Duration> {
+        self.entry(group).filter(|entry| group.job.is_some() || entry.job == NO_JOB)?.objectives.rpo
+    }
+
+    /// The policy of the table `[fleet.NAME]` that decides about `group`.
+    pub fn retention<'a>(&self, group: &Group, context: &'a Context) -> Option<&'a RetentionSettings> {
+        self.entry(group)?;
+        let job = group.job.as_deref().unwrap_or(NO_JOB);
+        let policies = covering(&self.knowledge.policies, &self.repository, &group.host, job);
+        let first =
+            policies.into_iter().find(|policy| policy.has_retention).filter(|policy| policy.is_fleet)?;
+        Some(&context.settings().ok()?.fleet.get(&first.name)?.retention)
+    }
+
+    /// Warns of the jobs that no policy covers, apart from those that are `told` of elsewhere.
+    pub fn name_uncovered(&self, told: &BTreeSet<&str>, context: &Context) {
+        let grows =
+            |entry: &&Entry| entry.series.is_some() && entry.rest.is_none() && entry.retention.is_none();
+        let uncovered = self.entries.iter().filter(grows).filter(|entry| !told.contains(entry.job.as_str()));
+        let names: Vec<String> = uncovered.map(|entry| title(&entry.host, &entry.job)).collect();
+        if !names.is_empty() {
+            let names = names.join(", ");
+            context
+                .output
+                .warning(&format!("no retention policy here covers {names}; see `lifeboat man fleet`"));
+        }
+    }
+}

@@ -1,0 +1,391 @@
+//! Finds the selected snapshots and decides whether to keep or forget each one.
+
+use std::collections::{BTreeSet, HashSet};
+use std::time::Duration;
+
+use config::model::JobSettings;
+use config::retention::RetentionSettings;
+use config::values::parse_snapshot;
+use context::Context;
+use context::choosing::{FilterArgs, own_host, shares_source, warn_of_other_host};
+use context::exit::Failure;
+use engine::base::error_kind::ErrorKind;
+use engine::base::ids::SnapshotId;
+use engine::base::time::Timestamp;
+use engine::maintain::retention::groups::{Group, group};
+use engine::maintain::retention::{Policy, Verdict, simulate, usual_gap};
+use engine::repo::hosts::members;
+use engine::repo::open::Repository;
+use engine::repo::read::damage;
+use engine::repo::snapshot;
+use engine::repo::snapshot::choose::name::Filter;
+use engine::repo::snapshot::choose::{Chosen, choose};
+use engine::repo::snapshot::{clock, listing};
+use engine::repo::validity::visible::Visibility;
+use engine::text::escape;
+use engine::text::zone::Zone;
+use support::schedule::calendar::{Calendar, FORGET_DAILY};
+use support::schema::mistake::nearest;
+
+use crate::forget::Request;
+use crate::forget::fleet::Others;
+use crate::status::fleet;
+
+/// The requested snapshots or policies.
+pub enum Wanted<'a> {
+    Jobs(Vec<(&'a str, &'a JobSettings)>),
+    /// The policy from the command line, for all snapshots.
+    Everything,
+    /// The snapshots named on the command line, regardless of any policy.
+    Snapshots,
+}
+
+/// Determines whether the arguments are jobs or snapshots.
+pub fn wanted<'a>(request: &Request, context: &'a Context) -> Result<Wanted<'a>, Failure> {
+    let all = &context.settings()?.job;
+    let typed = request.policy.policy();
+    // Otherwise the job's own policy would apply in its place.
+    if typed.is_empty() && (typed.last.is_some() || !typed.periods.is_empty()) {
+        return Err(Failure::usage("this policy keeps nothing, so nothing is forgotten")
+            .hint("keep at least one snapshot, or forget snapshots by their ids"));
+    }
+    if request.fleet && (!typed.is_empty() || !has_fleet(context)?) {
+        return Err(Failure::usage("--fleet applies the configured policies for other hosts, and no other")
+            .hint("put one into [fleet.NAME.retention]; see `lifeboat man fleet`"));
+    }
+    if request.names.is_empty() {
+        if !request.policy.policy().is_empty() {
+            return Ok(Wanted::Everything);
+        }
+        let url = context.repository(None).map(|choice| choice.url);
+        let is_here = |job: &JobSettings| match (&url, context.repository(Some(job))) {
+            (Ok(url), Ok(choice)) => *url == choice.url,
+            _ => true,
+        };
+        let has_policy = |job: &JobSettings| !job.retention.policy().is_empty();
+        let jobs: Vec<_> = all
+            .iter()
+            .filter(|(_, job)| has_policy(job) && is_here(job) && !request.fleet)
+            .map(|(name, job)| (name.as_str(), job))
+            .collect();
+        if jobs.is_empty() && !has_fleet(context)? {
+            return Err(Failure::usage("there is no retention policy")
+                .hint("give a policy such as --keep-daily 7, or put one into [job.NAME.retention]"));
+        }
+        return one_repository(jobs, context);
+    }
+    let jobs: Vec<_> = request.names.iter().filter_map(|name| all.get_key_value(name)).collect();
+    match jobs.len() {
+        0 => {
+            for name in &request.names {
+                parse_snapshot(name).map_err(|why| {
+                    Failure::usage(format!("{} is not a job, and {why}", escape::text(name)))
+                })?;
+            }
+            if !request.policy.policy().is_empty() {
+                return Err(Failure::usage("a policy applies to jobs, not to individual snapshots")
+                    .hint("leave out either the snapshots or the policy"));
+            }
+            if !request.host.is_empty() {
+                return Err(Failure::usage("--host applies to policies, not to named snapshots")
+                    .hint("put the host in the snapshot's name, as in latest@HOST"));
+            }
+            Ok(Wanted::Snapshots)
+        }
+        count if count == request.names.len() => {
+            one_repository(jobs.into_iter().map(|(name, job)| (name.as_str(), job)).collect(), context)
+        }
+        _ => Err(Failure::usage("name either jobs or snapshots, not both")),
+    }
+}
+
+/// Whether a table `[fleet.NAME]` has a retention policy.
+fn has_fleet(context: &Context) -> Result<bool, Failure> {
+    Ok(fleet::policies(context)?.iter().any(|policy| policy.is_fleet && policy.has_retention))
+}
+
+fn one_repository<'a>(
+    jobs: Vec<(&'a str, &'a JobSettings)>,
+    context: &Context,
+) -> Result<Wanted<'a>, Failure> {
+    let mut urls = HashSet::new();
+    for (_, job) in &jobs {
+        urls.insert(context.repository(Some(job))?.url);
+    }
+    if urls.len() > 1 {
+        return Err(Failure::usage("these jobs are kept in different repositories")
+            .hint("run the command for each repository, with --repo NAME"));
+    }
+    Ok(Wanted::Jobs(jobs))
+}
+
+pub struct GroupPlan {
+    pub group: Group,
+    pub verdicts: Vec<Verdict>,
+    /// Snapshots that would remain after the simulated time.
+    pub simulated: Option<Vec<Timestamp>>,
+}
+
+impl GroupPlan {
+    pub fn forgotten(&self) -> impl Iterator<Item = SnapshotId> {
+        self.verdicts.iter().filter(|verdict| verdict.is_forgotten).map(|verdict| verdict.id)
+    }
+}
+
+#[derive(Default)]
+pub struct Plan {
+    pub groups: Vec<GroupPlan>,
+    /// The groups of configured jobs that belong to other machines, and that no policy here covers.
+    pub skipped: Vec<Group>,
+    pub others: Option<Others>,
+}
+
+/// Whose policy applies to a group.
+enum Cover<'a> {
+    /// The one on the command line, or else this one.
+    By(Option<&'a RetentionSettings>),
+    Skipped,
+    NotWanted,
+}
+
+fn cover<'a>(
+    group: &Group,
+    (request, wanted): (&Request, &Wanted<'a>),
+    (repository, others): (&Repository, Option<&Others>),
+    context: &'a Context,
+) -> Result<Cover<'a>, Failure> {
+    if !request.host.is_empty() && !request.host.contains(&group.host) {
+        return Ok(Cover::NotWanted);
+    }
+    let Wanted::Jobs(jobs) = wanted else { return Ok(Cover::By(None)) };
+    let job = jobs.iter().find(|(name, _)| group.job.as_deref() == Some(*name)).map(|(_, job)| *job);
+    let of_fleet = others.and_then(|others| others.retention(group, context));
+    if request.follows_configuration() && others.is_some_and(|others| others.has_ended(group)) {
+        return Ok(Cover::NotWanted);
+    }
+    Ok(match (job, of_fleet) {
+        (_, Some(retention)) if request.covers_fleet() => Cover::By(Some(retention)),
+        (Some(job), _)
+            if !request.follows_configuration()
+                || is_covered(group, job, &own_host(context)?, repository) =>
+        {
+            Cover::By(Some(&job.retention))
+        }
+        (Some(_), None) => Cover::Skipped,
+        _ => Cover::NotWanted,
+    })
+}
+
+/// Decides which of the snapshots in `wanted` to keep and which to forget.
+pub fn plan(
+    request: &Request,
+    wanted: &Wanted<'_>,
+    repository: &Repository,
+    protected: &HashSet<SnapshotId>,
+    now: Timestamp,
+    context: &Context,
+) -> Result<Plan, Failure> {
+    if matches!(wanted, Wanted::Snapshots) {
+        return Ok(Plan { groups: named(context, request, repository, protected, now)?, ..Plan::default() });
+    }
+    if let Wanted::Jobs(jobs) = wanted
+        && request.policy.policy().is_empty()
+    {
+        check_policies(jobs, context)?;
+    }
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let (known, listed) = client.beside(|| damage::load(repository), || listing::list(client, keyring));
+    let listed = listed?;
+    let mut readable: Vec<_> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
+    check_hosts(&request.host, &readable)?;
+    let tags: BTreeSet<String> = readable.iter().flat_map(|snapshot| snapshot.tags.clone()).collect();
+    let clock = clock::ahead(now, readable.iter().map(|snapshot| snapshot.time));
+    let (mut plans, mut skipped) = (Vec::new(), Vec::new());
+    let collected = Visibility::read(client, keyring)?;
+    // This machine's clock alone ends no protection: a backup has to bear a later date too.
+    let reached = readable.iter().map(|one| one.finished).filter(|time| *time <= now).max();
+    let mut protected = protected.clone();
+    protected.extend(
+        reached
+            .filter(|_| !request.force)
+            .into_iter()
+            .flat_map(|time| collected.decisions.protected(time).into_keys()),
+    );
+    let protected = &protected;
+    let ever_protected = collected.decisions.protected(Timestamp::default());
+    let has_expired = |id| ever_protected.contains_key(&id) && !protected.contains(&id);
+    if request.host.is_empty() {
+        members::follow_renames(repository, &mut readable, &collected.epoch.revoked)?;
+    }
+    let groups = group(readable, &collected, repository.id());
+    let first = if let Wanted::Jobs(jobs) = wanted { jobs.first().map(|(_, job)| *job) } else { None };
+    let others = Others::read(context, (repository, first), &groups)?;
+    for mut group in groups {
+        group.damaged.extend(&known.snapshots);
+        let mut policy = match cover(&group, (request, wanted), (repository, others.as_ref()), context)? {
+            Cover::By(retention) => policy(&request.policy, retention),
+            Cover::Skipped => {
+                skipped.push(group);
+                continue;
+            }
+            Cover::NotWanted => continue,
+        };
+        policy.heeds_no_loss = request.force;
+        policy.takes_imported = request.imported;
+        if let Some(misspelt) = policy.tags.iter().find(|tag| !tags.contains(*tag))
+            && let Some(near) = nearest(misspelt, tags.iter().map(String::as_str))
+        {
+            return Err(Failure::usage(format!("no snapshot has the tag {misspelt}"))
+                .hint(format!("did you mean {near}?")));
+        }
+        // A policy from the command line applies to the groups of configured jobs too.
+        let configured = group.job.as_ref().and_then(|name| context.settings().ok()?.job.get(name));
+        let stated = others.as_ref().and_then(|others| others.overdue_after(&group));
+        let expected = stated.or_else(|| configured?.overdue_after());
+        // A suspect clock matters only for intervals and expired protections, not for counts.
+        let clock = clock
+            .clone()
+            .filter(|_| policy.has_intervals() || group.snapshots.iter().any(|one| has_expired(one.id)));
+        let objection = group.objection(expected, now).or(clock).filter(|_| !request.force);
+        let verdicts = group.judge(&policy, protected, objection.as_deref(), now);
+        let calendar = configured.and_then(JobSettings::calendar);
+        let simulated =
+            request.simulate.and_then(|time| predict(&group, calendar, &policy, protected, now, time));
+        plans.push(GroupPlan { group, verdicts, simulated });
+    }
+    Ok(Plan { groups: plans, skipped, others })
+}
+
+/// The snapshots that are left after `time`, if backups and `forget` follow the job's schedule. Without one,
+/// backups continue at their usual rate and `forget` runs daily; `None` if there is no usual rate yet.
+fn predict(
+    group: &Group,
+    calendar: Option<Calendar>,
+    policy: &Policy,
+    protected: &HashSet<SnapshotId>,
+    now: Timestamp,
+    time: Duration,
+) -> Option<Vec<Timestamp>> {
+    let (snapshots, begin) = (group.candidates(), now.seconds);
+    let end = begin.saturating_add(i64::try_from(time.as_secs()).unwrap_or(i64::MAX));
+    let forgetting = Calendar::parse(calendar.as_ref().map_or(FORGET_DAILY, Calendar::forgetting)).ok()?;
+    let forgets = forgetting.runs_after(begin, Zone::Machine).take_while(|run| *run < end).chain([end]);
+    Some(match &calendar {
+        Some(calendar) => {
+            simulate(policy, &snapshots, protected, calendar.runs_after(begin, Zone::Machine), forgets)
+        }
+        None => {
+            let gap = usual_gap(&snapshots)?;
+            simulate(policy, &snapshots, protected, (1..).map(|count| begin + count * gap), forgets)
+        }
+    })
+}
+
+/// Refuses a configured policy that can be read in two ways.
+fn check_policies(jobs: &[(&str, &JobSettings)], context: &Context) -> Result<(), Failure> {
+    let fleets =
+        context.settings()?.fleet.iter().map(|(name, fleet)| ("fleet", name.as_str(), &fleet.retention));
+    let mut all = jobs.iter().map(|(name, job)| ("job", *name, &job.retention)).chain(fleets);
+    let unclear = all.find(|(.., retention)| retention.keep_within.is_some_and(|within| within.is_unclear));
+    let Some((table, name, _)) = unclear else { return Ok(()) };
+    let text =
+        format!("`keep_within` of the {table} {} is unclear, so nothing is forgotten", escape::text(name));
+    Err(Failure::usage(text).hint("write `min` for minutes or `mo` for months, not `m`"))
+}
+
+/// Refuses a host without snapshots, because a mistyped name would silently disable retention.
+fn check_hosts(asked: &[String], snapshots: &[snapshot::Snapshot]) -> Result<(), Failure> {
+    match asked.iter().find(|host| !snapshots.iter().any(|one| one.host == **host)) {
+        Some(host) => Err(Failure::usage(format!("there is no readable snapshot of host {host}"))
+            .hint("`lifeboat snapshots` shows the hosts")),
+        None => Ok(()),
+    }
+}
+
+/// True if the job's configured policy applies to `group`. Another machine may have a job of the same name
+/// with a different policy.
+fn is_covered(group: &Group, job: &JobSettings, own_host: &str, repository: &Repository) -> bool {
+    if job.retention_hosts.iter().any(|host| host == "*" || *host == group.host) {
+        return true;
+    }
+    let own_id = repository.machine_id();
+    let is_own = |one: &snapshot::Snapshot| {
+        let ids = one.machine.as_ref().zip(own_id.as_ref());
+        one.twin.is_none() || ids.is_some_and(|(machine, own)| machine.is(own))
+    };
+    group.host == job.host.as_deref().unwrap_or(own_host) && group.snapshots.iter().any(is_own)
+}
+
+/// The command-line policy, or else the configured one. Time zone and forget limit can be overridden separately.
+fn policy(typed: &RetentionSettings, configured: Option<&RetentionSettings>) -> Policy {
+    let mut policy = typed.policy();
+    if let Some(configured) = configured.filter(|_| policy.is_empty()) {
+        let own = configured.policy();
+        policy = Policy {
+            zone: policy.zone.or(own.zone),
+            max_forget_percent: policy.max_forget_percent.or(own.max_forget_percent),
+            ..own
+        };
+    }
+    policy
+}
+
+/// Plans forgetting the named snapshots. An unreadable snapshot must be named by its full id.
+fn named(
+    context: &Context,
+    request: &Request,
+    repository: &Repository,
+    protected: &HashSet<SnapshotId>,
+    now: Timestamp,
+) -> Result<Vec<GroupPlan>, Failure> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let mut plans = Vec::new();
+    let filter = Filter { machine: repository.machine_id(), ..Filter::default() };
+    // Only the whole id names a snapshot that cannot be read.
+    let refuse_protected = |id: SnapshotId, name: String| {
+        let refusal = Failure::usage(format!("snapshot {name} is protected"))
+            .hint(format!("`lifeboat protect {name} --release` removes the protection"));
+        if protected.contains(&id) { Err(refusal) } else { Ok(()) }
+    };
+    for name in &request.names {
+        let parsed = parse_snapshot(name).map_err(Failure::usage)?;
+        let chosen = choose(client, keyring, &parsed, &filter, now);
+        let found = match (chosen, SnapshotId::parse(name)) {
+            // The name may refer to an unreadable snapshot; fail rather than forget an older one by mistake.
+            (Ok(Chosen { damage: Some(damage), .. }), _) => {
+                return Err(Failure::new(damage.kind, format!("{name} is ambiguous: {}", damage.text))
+                    .hint("name the snapshot by its id"));
+            }
+            (Ok(chosen), _) => chosen.snapshot,
+            (Err(error), Some(id)) if error.kind() == ErrorKind::Damage => {
+                refuse_protected(id, id.to_string())?;
+                let why = "named; it cannot be read".into();
+                let verdicts = vec![Verdict { id, is_forgotten: true, why }];
+                plans.push(GroupPlan { group: Group::default(), verdicts, simulated: None });
+                continue;
+            }
+            (Err(error), None) if error.kind() == ErrorKind::Damage => {
+                return Err(Failure::from(error).hint("to forget an unreadable snapshot, give its whole id"));
+            }
+            (Err(error), _) => return Err(error.into()),
+        };
+        let has_it = |one: &snapshot::Snapshot| shares_source(one, &found);
+        warn_of_other_host(context, repository, (&parsed, &FilterArgs::default()), &found, has_it)?;
+        refuse_protected(found.id, found.id.short())?;
+        let verdicts = vec![Verdict { id: found.id, is_forgotten: true, why: "named".into() }];
+        let (job, host, sources) = (found.job.clone(), found.host.clone(), found.sources.clone());
+        plans.push(GroupPlan {
+            group: Group {
+                job,
+                title: host.clone(),
+                host,
+                sources,
+                snapshots: vec![found],
+                ..Group::default()
+            },
+            verdicts,
+            simulated: None,
+        });
+    }
+    Ok(plans)
+}

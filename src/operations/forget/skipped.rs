@@ -1,0 +1,92 @@
+//! Reports the hosts whose snapshots a job's retention policy did not cover.
+//!
+//! Skipping a host is normal if each host applies its own policy. Otherwise the repository grows without
+//! limit, so `forget` raises an alarm until `retention_hosts` says which hosts are meant.
+
+use std::collections::BTreeMap;
+
+use config::model::{Job, JobSettings};
+use context::Context;
+use context::exit::Failure;
+use engine::base::role::Role;
+use engine::maintain::retention::groups::Group;
+use engine::text::escape;
+use monitoring::notify::alarm::advice;
+use monitoring::notify::event::Outcome;
+
+use crate::forget::plan::GroupPlan;
+use crate::notify::{self, Activity};
+
+/// Returns false if the job lacks `retention_hosts`, and either skipped a writer or skipped every host. No snapshots
+/// are added under this machine's `former` names.
+pub fn report(
+    (name, job): Job<'_>,
+    plans: &[GroupPlan],
+    (skipped, former): (&[Group], &[String]),
+    notifies: bool,
+    context: &Context,
+) -> Result<bool, Failure> {
+    let is_of_job = |group: &Group| group.job.as_deref() == Some(name);
+    let skipped = || skipped.iter().filter(|group| is_of_job(group));
+    let covers_none = !plans.iter().any(|plan| is_of_job(&plan.group));
+    let needs_hosts = job.retention_hosts.is_empty()
+        && skipped().any(|group| covers_none && !former.contains(&group.host) || is_writer(group));
+    let hosts = skipped().map(|group| group.title.as_str()).collect::<Vec<_>>().join(", ");
+    let text = format!(
+        "the retention policy of {name} skipped the snapshots of {hosts}; set the job's `retention_hosts` \
+         to the hosts that this machine maintains, or to \"*\", or see `lifeboat man fleet`"
+    );
+    if needs_hosts {
+        context.output.warning(&text);
+    } else if !hosts.is_empty() {
+        context.output.note(&escape::text(&text));
+    }
+    if notifies {
+        let prune = Activity::of_repository("prune", &context.repository(Some(job))?);
+        let says = if needs_hosts { "skips other hosts" } else { "covers the configured hosts" };
+        let activity =
+            Activity { matter: Some(format!("retention/{name}")), says: Some(says.into()), ..prune };
+        if needs_hosts {
+            notify::tell(context, &activity, Outcome::Partial, &advice(&text, "lifeboat man fleet"));
+        } else {
+            notify::resolve(context, &activity, None);
+        }
+    }
+    Ok(!needs_hosts)
+}
+
+/// Returns false if a policy has met machines that cannot be told apart, and so keeps more than it says.
+pub fn report_clones(
+    plans: &[GroupPlan],
+    job: Option<&JobSettings>,
+    notifies: bool,
+    context: &Context,
+) -> Result<bool, Failure> {
+    let (prune, now) = (Activity::of_repository("prune", &context.repository(job)?), context.clock.now());
+    let mut hosts: BTreeMap<&str, bool> = BTreeMap::new();
+    plans.iter().for_each(|plan| *hosts.entry(&plan.group.title).or_default() |= plan.group.has_clones(now));
+    for (host, has_clones) in &hosts {
+        let says = if *has_clones { "cannot tell machines apart" } else { "can tell machines apart" };
+        let activity =
+            Activity { matter: Some(format!("clones/{host}")), says: Some(says.into()), ..prune.clone() };
+        let text = format!(
+            "several machines back up as {host} with the same name and id, or one was set back; the snapshots of \
+             each stay; give every clone a host name or an /etc/machine-id of its own"
+        );
+        if *has_clones {
+            context.output.warning(&text);
+        }
+        match (notifies, has_clones) {
+            (true, true) => notify::tell(context, &activity, Outcome::Partial, &text),
+            (true, false) => notify::resolve(context, &activity, None),
+            (false, _) => {}
+        }
+    }
+    Ok(!hosts.values().any(|has_clones| *has_clones))
+}
+
+/// True if the host last used a writer's key, which cannot forget snapshots.
+fn is_writer(group: &Group) -> bool {
+    let newest = group.snapshots.iter().max_by_key(|snapshot| snapshot.time);
+    newest.and_then(|snapshot| snapshot.signer.as_ref()).is_some_and(|signer| signer.role == Role::Writer)
+}

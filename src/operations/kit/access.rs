@@ -1,0 +1,300 @@
+//! Finds the way to each store for a kit, and makes it known on the machine that opens the kit.
+//!
+//! ssh itself says how it resolves a name and which key the server accepts, so a kit carries no other key.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::path::Path;
+use std::time::Duration;
+
+use context::exit::Failure;
+use context::opening::prompts;
+use context::{Context, RepositoryChoice};
+use engine::base::error_kind::ErrorKind;
+use engine::base::secret::SecretText;
+use engine::crypto::identities::IdentitySet;
+use engine::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
+use engine::store::place::{self, Place};
+use engine::store::s3::certificates;
+use engine::store::ssh::SshTuning;
+use engine::store::ssh::address::SshAddress;
+use engine::store::ssh::command::{self, PROGRAM, quoted, saved_login};
+use engine::sys::child::Ending;
+use engine::sys::command::{Finished, Input, Invocation};
+use engine::sys::file::{atomic_write, create_private_dir, read_bounded};
+use engine::sys::mounts::Mounts;
+use engine::text::escape;
+use zeroize::Zeroizing;
+
+use crate::kit::ways::{SSH_KEYS, Server, Way};
+use crate::kit::{Archive, FILE_MAX_BYTES, Manifest};
+
+const TIME_LIMIT: Duration = Duration::from_secs(60);
+/// The most servers on one way: jump hosts can name each other in a circle.
+const SERVERS_MAX: usize = 8;
+
+/// Private keys, by their fingerprints.
+type Keys = BTreeMap<String, String>;
+
+/// The ways to the stores of `choice`, and the sealed keys that log in. Without the kit's `passphrase`, those
+/// of the kit `before` are kept. What is missing is added to `left_out`.
+pub fn gather(
+    choice: &RepositoryChoice,
+    passphrase: Option<&SecretText>,
+    before: Option<&Archive>,
+    left_out: &mut Vec<String>,
+) -> (Vec<Way>, Option<Vec<u8>>) {
+    let (mut ways, mut keys) = (Vec::new(), Keys::new());
+    for url in choice.urls() {
+        let mut way = Way { url: url.to_owned(), ..Way::default() };
+        match place::parse(url) {
+            Ok(Place::Directory(path)) => way.mounted = mounted(&path),
+            Ok(Place::Ssh(address)) => {
+                way.servers = servers(&address, &choice.tuning.ssh);
+                let accepted = accepted_keys(&address, &choice.tuning.ssh);
+                let location = address.location();
+                if way.servers.is_empty() || way.servers.iter().any(|server| server.host_keys.is_empty()) {
+                    left_out.push(format!("the host key for {location}: it is not in known_hosts"));
+                }
+                if accepted.is_empty() {
+                    left_out.push(format!(
+                        "a key that logs in at {location}: it takes a key file without a passphrase, not an agent \
+                         or a password; name one with ?identity=FILE, and run this again"
+                    ));
+                }
+                way.login_keys = accepted.keys().cloned().collect();
+                keys.extend(accepted);
+            }
+            Ok(Place::S3(options)) => {
+                way.certificates = certificates::private(&choice.tuning.complete(*options))
+            }
+            Err(_) => {}
+        }
+        ways.extend(
+            (way.mounted.is_some() || !way.certificates.is_empty() || !way.servers.is_empty()).then_some(way),
+        );
+    }
+    let sealed = match passphrase {
+        _ if keys.is_empty() => None,
+        Some(passphrase) => seal(&keys, passphrase)
+            .map_err(|failure| left_out.push(format!("the SSH keys: {}", failure.message())))
+            .ok(),
+        None => keep(&mut ways, before, left_out),
+    };
+    (ways, sealed)
+}
+
+fn seal(keys: &Keys, passphrase: &SecretText) -> Result<Vec<u8>, Failure> {
+    // These types can always be serialised.
+    let text = Zeroizing::new(serde_json::to_vec(keys).unwrap_or_default());
+    Ok(SlotRecipient::passphrase(passphrase.clone(), WORK_FACTOR_DEFAULT)?.seal_slot(&text, &prompts())?)
+}
+
+/// The sealed keys of the kit `before`. The ways then name only the keys that are among those.
+fn keep(ways: &mut [Way], before: Option<&Archive>, left_out: &mut Vec<String>) -> Option<Vec<u8>> {
+    let old_ways = before.iter().flat_map(|before| &before.manifest.ways);
+    let kept: Vec<&String> = old_ways.flat_map(|way| &way.login_keys).collect();
+    for way in ways.iter_mut().filter(|way| !way.login_keys.iter().all(|key| kept.contains(&key))) {
+        way.login_keys.retain(|key| kept.contains(&key));
+        left_out.push(format!(
+            "the current SSH key for {}; to add it, give the kit a new key with --new-passphrase or --shares",
+            way.url
+        ));
+    }
+    before?.ssh_keys.clone()
+}
+
+/// What is mounted at `directory`, unless it lies on the root file system.
+fn mounted(directory: &Path) -> Option<String> {
+    let mounts = Mounts::of_system().ok()?;
+    let mount = mounts.of(&directory.canonicalize().ok()?).filter(|mount| mount.point != Path::new("/"))?;
+    let mut text = format!("{} ({}", mount.source, mount.kind);
+    // A disk has another device name on another machine.
+    let device = Path::new(&mount.source).canonicalize().ok();
+    for (title, folder) in [("label", "/dev/disk/by-label"), ("UUID", "/dev/disk/by-uuid")] {
+        let mut links = std::fs::read_dir(folder).into_iter().flatten().flatten();
+        if let Some(link) = links.find(|link| device.is_some() && link.path().canonicalize().ok() == device) {
+            text += &format!(", {title} {}", link.file_name().to_string_lossy());
+        }
+    }
+    if mount.root != Path::new("/") {
+        text += &format!(", its directory {}", mount.root.display());
+    }
+    Some(format!("{text}) on {}", mount.point.display()))
+}
+
+fn run(program: &str, words: impl IntoIterator<Item = impl Into<OsString>>) -> Option<Finished> {
+    let quiet = Invocation::new(program, words)
+        .variable("SSH_ASKPASS_REQUIRE", "force")
+        .variable("SSH_ASKPASS", "false");
+    quiet.without_secrets().within(TIME_LIMIT).run(Input::Nothing, None).ok()
+}
+
+/// The server of `address`, and the jump hosts before it.
+fn servers(address: &SshAddress, tuning: &SshTuning) -> Vec<Server> {
+    let saved =
+        tuning.logins.as_ref().map(|logins| saved_login(logins, address)).filter(|file| file.exists());
+    let ssh_config = saved.or_else(|| address.ssh_config.clone());
+    let (mut found, mut pending) = (Vec::new(), vec![address.clone()]);
+    while let Some(server) =
+        pending.pop().filter(|_| found.len() < SERVERS_MAX).and_then(|next| resolve(&next, tuning))
+    {
+        let jumps = server.proxy.as_deref().and_then(|proxy| proxy.strip_prefix("ProxyJump "));
+        for jump in jumps.into_iter().flat_map(|jumps| jumps.split(',')) {
+            let parsed = SshAddress::parse(&format!("ssh://{}/", jump.trim_start_matches("ssh://")));
+            pending.extend(
+                parsed.and_then(Result::ok).map(|it| SshAddress { ssh_config: ssh_config.clone(), ..it }),
+            );
+        }
+        found.push(server);
+    }
+    found
+}
+
+fn resolve(address: &SshAddress, tuning: &SshTuning) -> Option<Server> {
+    let mut words = command::login_options(address, tuning);
+    words.extend(["-G", "--", address.host.as_str()].map(OsString::from));
+    let text = run(PROGRAM, words)?.text();
+    let value = |name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    let (host, port) = (value("hostname")?, value("port")?);
+    let own_name = if port == "22" { host.to_owned() } else { format!("[{host}]:{port}") };
+    let alias = value("hostkeyalias");
+    let lists = [value("userknownhostsfile"), value("globalknownhostsfile")];
+    // Spaces separate the files, but may also be part of a name.
+    let files = lists.into_iter().flatten().flat_map(|list| list.split(' ').chain([list]));
+    let look_up = |file: &str| run("ssh-keygen", ["-F", alias.unwrap_or(&own_name), "-f", file]);
+    let names = alias.map_or(own_name.clone(), |alias| format!("{own_name},{alias}"));
+    let mut host_keys: Vec<String> =
+        files.filter_map(look_up).flat_map(|found| renamed(&found.text(), &names)).collect();
+    if host_keys.is_empty() {
+        // This machine logs in without checking the host key, so the kit can know no better than the server says.
+        host_keys = renamed(
+            &run("ssh-keyscan", ["-p", port, "--", host]).map(|it| it.text()).unwrap_or_default(),
+            &names,
+        );
+    }
+    host_keys.sort();
+    host_keys.dedup();
+    let proxy = |name: &str| Some(format!("{name} {}", value(&name.to_lowercase())?));
+    Some(Server {
+        name: address.host.clone(),
+        host: host.to_owned(),
+        port: port.to_owned(),
+        user: value("user")?.to_owned(),
+        proxy: proxy("ProxyJump").or_else(|| proxy("ProxyCommand")),
+        host_keys,
+    })
+}
+
+/// The keys in `lines` of known_hosts, under `names` instead of patterns or hashes.
+fn renamed(lines: &str, names: &str) -> Vec<String> {
+    let rename = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        ["@cert-authority", _, kind, key, ..] => Some(format!("@cert-authority {names} {kind} {key}")),
+        [first, kind, key, ..] if !first.starts_with(['#', '@']) => Some(format!("{names} {kind} {key}")),
+        _ => None,
+    };
+    lines.lines().filter_map(rename).collect()
+}
+
+/// The key files with which a login succeeds that has no agent and asks nobody.
+fn accepted_keys(address: &SshAddress, tuning: &SshTuning) -> Keys {
+    let alone = ["-v", "-o", "ControlPath=none", "-o", "IdentityAgent=none"].map(OsString::from);
+    let login = run(PROGRAM, alone.into_iter().chain(command::arguments(address, tuning, false)));
+    // Some servers send no exit status, so that ssh ends with 255 after a good login too.
+    let login = login.filter(|login| {
+        matches!(login.ending, Ending::Exited(status) if status != 255)
+            || login.stderr_tail.contains("Sending subsystem: sftp")
+    });
+    // ssh logs "Server accepts key: FILE TYPE SHA256:HASH".
+    let key = |said: &str| {
+        let (file, hash) = said.split_once(" SHA256:")?;
+        let text = String::from_utf8(read_bounded(Path::new(file.rsplit_once(' ')?.0), FILE_MAX_BYTES).ok()?)
+            .ok()?;
+        let hash: String =
+            hash.chars().take_while(|c| c.is_ascii_alphanumeric() || "+/".contains(*c)).collect();
+        text.contains("PRIVATE KEY").then(|| (format!("SHA256:{hash}"), text))
+    };
+    login
+        .iter()
+        .flat_map(|login| login.stderr_tail.split("Server accepts key: ").skip(1))
+        .filter_map(key)
+        .collect()
+}
+
+/// Saves the logins of the kit in `dir` below `~/.ssh/lifeboat`, where every later command finds them.
+pub fn install(
+    dir: &Path,
+    manifest: &Manifest,
+    passphrase: &SecretText,
+    context: &Context,
+) -> Result<(), Failure> {
+    let (Some(logins), Some(home)) = (context.tuning(None).ssh.logins, context.environment.path("HOME"))
+    else {
+        return Ok(());
+    };
+    let keys = unseal(&dir.join(SSH_KEYS), passphrase)?;
+    for way in &manifest.ways {
+        let Some(Ok(address)) = SshAddress::parse(&way.url) else { continue };
+        let config = saved_login(&logins, &address);
+        let folder = config.parent().unwrap_or(&logins);
+        create_private_dir(folder)?;
+        let mut identities = Vec::new();
+        for (number, key) in way.login_keys.iter().filter_map(|name| keys.get(name)).enumerate() {
+            identities.push(folder.join(format!("key-{number}")));
+            atomic_write(&identities[number], key.as_bytes())?;
+        }
+        // Naming any key makes ssh forget the usual ones.
+        identities.extend(["id_ed25519", "id_ecdsa", "id_rsa"].map(|name| home.join(".ssh").join(name)));
+        let host_keys: Vec<&str> =
+            way.servers.iter().flat_map(|one| &one.host_keys).map(String::as_str).collect();
+        atomic_write(&folder.join("known_hosts"), (host_keys.join("\n") + "\n").as_bytes())?;
+        let mut shared: String =
+            identities.iter().map(|file| format!("    IdentityFile {}\n", quoted(file))).collect();
+        shared += &format!("    UserKnownHostsFile {}\n", quoted(&home.join(".ssh/known_hosts")));
+        shared += &format!(
+            "    GlobalKnownHostsFile \"{}/known_hosts\" /etc/ssh/ssh_known_hosts\n",
+            folder.display()
+        );
+        atomic_write(&config, configuration(way, &address, &home, &shared).as_bytes())?;
+        context.output.note(&format!(
+            "wrote the login for {} to {}",
+            address.machine(),
+            escape::path(folder)
+        ));
+    }
+    Ok(())
+}
+
+/// A configuration for ssh, in which the first value of a setting counts: the user's own come first.
+fn configuration(way: &Way, address: &SshAddress, home: &Path, shared: &str) -> String {
+    let own = address.ssh_config.clone().unwrap_or_else(|| home.join(".ssh/config"));
+    let mut text = format!(
+        "# From a Lifeboat kit. Delete this directory once ssh gets there without it.\nInclude \"{}\"\n",
+        own.display()
+    );
+    for Server { name, host, port, user, proxy, .. } in &way.servers {
+        let (host, proxy) = (host.replace('%', "%%"), proxy.as_deref().unwrap_or_default());
+        text += &format!(
+            "Host {name}\n    HostName {host}\n    Port {port}\n    User {user}\n    {proxy}\n{shared}"
+        );
+    }
+    if address.ssh_config.is_none() {
+        text += "Host *\n    Include /etc/ssh/ssh_config\n";
+    }
+    text
+}
+
+fn unseal(file: &Path, passphrase: &SecretText) -> Result<Keys, Failure> {
+    if !file.exists() {
+        return Ok(Keys::new());
+    }
+    let opened =
+        IdentitySet::passphrase(passphrase.clone()).open_slot(&read_bounded(file, FILE_MAX_BYTES)?)?;
+    opened.and_then(|text| serde_json::from_slice(&text).ok()).ok_or_else(|| {
+        Failure::new(ErrorKind::Key, "this passphrase does not open the kit").hint(format!(
+            "if it was changed after the kit was made, run `lifeboat kit open` with the old one first; then, or to \
+             log in with a key of your own, remove {}",
+            escape::path(file)
+        ))
+    })
+}

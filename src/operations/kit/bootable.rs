@@ -1,0 +1,235 @@
+//! A kit that boots: this machine's rescue system (`medium`), with the kit and the questions that lead through a rebuild.
+//!
+//! A stick stays in servers and drawers, so it has no open secret. It lacks even the configuration, which the repository has.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+use context::Context;
+use context::exit::Failure;
+use context::scratch::Scratch;
+use engine::base::monitor::Interrupt;
+use engine::base::time::Timestamp;
+use engine::store::directory_of;
+use engine::sys::file::{atomic_write_with, create_private_dir};
+use engine::sys::mounts::Mounts;
+use engine::sys::quote::script as quoted;
+use engine::text::escape;
+use machine::capture::{network_in_brief, storage_in_brief};
+use machine::model::storage::content::Content;
+use machine::parse::names::parse_os_release;
+use machine::programs::find_program;
+use recovery::boot_image::overlay::Overlay;
+use recovery::boot_image::{self, INITRD, KEPT, KERNEL, Maker, MediumError};
+use serde::{Deserialize, Serialize};
+
+use crate::kit::ways::SSH_KEYS;
+use crate::kit::{Archive, CREDENTIALS, FOLDER, MANIFEST, Manifest, SITE};
+
+const GUIDE: [&str; 4] = [
+    ". /site\n",
+    include_str!("bootable/network.sh"),
+    include_str!("bootable/store.sh"),
+    include_str!("bootable/guide.sh"),
+];
+/// The programs that only some layouts need.
+const TOOLS: [&str; 7] =
+    ["cryptsetup", "lvcreate", "mdadm", "mkfs.btrfs", "mkfs.ext4", "mkfs.vfat", "mkfs.xfs"];
+
+/// What an image was made from.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ImageNote {
+    /// The time of the kit in it.
+    made: Timestamp,
+    tools: BTreeSet<String>,
+    releases: String,
+    address: Option<String>,
+}
+
+impl ImageNote {
+    /// Why the image is out of date, if it is. `made` is the time of the newest kit.
+    pub fn complaint(&self, made: Option<Timestamp>, interrupt: &Interrupt) -> Option<&'static str> {
+        let has_moved = || {
+            let now = fixed_addresses(interrupt);
+            !now.is_empty() && self.address.as_ref().is_none_or(|then| !now.contains(then))
+        };
+        if made != Some(self.made) {
+            Some("the bootable image is older than the kit")
+        } else if self.releases != releases() {
+            Some("the bootable image is from an earlier release of the system, its kernel or Lifeboat")
+        } else if !needed_tools(interrupt).is_subset(&self.tools) {
+            Some("the bootable image lacks a program that this machine's disks now need")
+        } else {
+            has_moved().then_some("the bootable image does not have this machine's network address")
+        }
+    }
+}
+
+/// Security updates do not count: the image rebuilds the machine all the same.
+fn releases() -> String {
+    let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
+    let kernel = Vec::from_iter(read("/proc/sys/kernel/osrelease").split('.').take(2)).join(".");
+    let system = parse_os_release(&read("/etc/os-release"));
+    format!(
+        "{} {}, {kernel}, {}",
+        system.id,
+        system.version.unwrap_or_default().split('.').next().unwrap_or_default(),
+        env!("CARGO_PKG_VERSION")
+    )
+}
+
+fn fixed_addresses(interrupt: &Interrupt) -> Vec<String> {
+    let network = network_in_brief(interrupt);
+    network
+        .uplink()
+        .iter()
+        .flat_map(|one| &one.addresses)
+        .filter(|one| one.is_fixed())
+        .map(|one| one.with_prefix())
+        .collect()
+}
+
+/// The programs that make what fstab names, and what that lies on.
+fn needed_tools(interrupt: &Interrupt) -> BTreeSet<String> {
+    let storage = storage_in_brief(interrupt);
+    let root = storage.mounts.iter().filter(|mount| mount.target == "/").map(|mount| &mount.device);
+    let mut keys: BTreeSet<&String> =
+        storage.fstab.iter().map(|entry| &entry.device).chain(root).flatten().collect();
+    let mut tools = BTreeSet::new();
+    for device in storage.devices.iter().rev() {
+        if keys.contains(&device.key) {
+            keys.extend(&device.parents);
+            tools.insert(match &device.content {
+                Some(Content::FileSystem(fs)) => format!("mkfs.{}", fs.fs_type),
+                Some(Content::Luks(_)) => "cryptsetup".into(),
+                Some(Content::PhysicalVolume(_)) => "lvcreate".into(),
+                Some(Content::RaidMember { .. }) => "mdadm".into(),
+                _ => continue,
+            });
+        }
+    }
+    tools.retain(|tool| TOOLS.contains(&tool.as_str()));
+    tools
+}
+
+fn failure(error: MediumError) -> Failure {
+    Failure::of(error.kind(), &error)
+}
+
+/// An image that is about to be written.
+pub struct Image {
+    pub path: PathBuf,
+    maker: Maker,
+}
+
+impl Image {
+    /// Refuses what would fail, before the kit gets a key.
+    pub fn prepare(archive: &Path, context: &Context) -> Result<Self, Failure> {
+        let path = archive.with_extension("iso");
+        if path.exists() && !boot_image::is_image(&path) {
+            return Err(Failure::usage(format!(
+                "{} exists, and is not the image of a kit",
+                escape::path(&path)
+            ))
+            .hint("move it away, or give the kit another name; nothing was changed"));
+        }
+        let mut programs = Vec::from_iter(needed_tools(context.interrupt()?));
+        programs.push("xorriso".into());
+        programs.extend(Path::new("/sys/firmware/efi").exists().then(|| "mformat".into()));
+        Ok(Self { path, maker: Maker::find(&programs).map_err(failure)? })
+    }
+
+    pub fn write(&self, kit: &Archive, context: &Context) -> Result<ImageNote, Failure> {
+        // It takes some hundred megabytes, and /tmp may be in memory.
+        let place = context
+            .environment
+            .path("TMPDIR")
+            .is_none()
+            .then(|| format!("/var/tmp/lifeboat-medium-{}", std::process::id()).into());
+        let (scratch, interrupt) = (Scratch::create(place, "medium", context)?, context.interrupt()?);
+        context
+            .output
+            .note(&format!("making a rescue system with the kernel {}", escape::text(&self.maker.release)));
+        self.maker.make(&scratch.path, interrupt).map_err(failure)?;
+        let made = scratch.path.join("image");
+        for limit in boot_image::write_image(&scratch.path, &overlay(kit, interrupt), &made, interrupt)
+            .map_err(failure)?
+        {
+            context.output.warning(&limit);
+        }
+        create_private_dir(KEPT.as_ref())?;
+        let kept = [KERNEL, INITRD].map(|name| (scratch.path.join(name), Path::new(KEPT).join(name)));
+        for (from, to) in [(made, self.path.clone())].into_iter().chain(kept) {
+            atomic_write_with(&to, |file| std::io::copy(&mut File::open(from)?, file).map(drop))?;
+        }
+        let tools =
+            TOOLS.into_iter().filter(|tool| find_program(tool).is_some()).map(str::to_owned).collect();
+        Ok(ImageNote {
+            made: kit.manifest.made,
+            tools,
+            releases: releases(),
+            address: fixed_addresses(interrupt).into_iter().next(),
+        })
+    }
+}
+
+fn overlay(kit: &Archive, interrupt: &Interrupt) -> Overlay {
+    let mut overlay = Overlay::default();
+    overlay.file("task", include_str!("bootable/task.sh"));
+    overlay.file("guide", GUIDE.concat());
+    overlay.file("site", site(&kit.manifest, interrupt));
+    overlay.directory(&format!("root/{FOLDER}"));
+    if kit.has_site {
+        overlay.directory(&format!("root/{FOLDER}/{SITE}"));
+    }
+    let manifest = serde_json::to_vec(&kit.manifest).ok();
+    for (name, contents) in
+        [(MANIFEST, &manifest), (CREDENTIALS, &kit.credentials), (SSH_KEYS, &kit.ssh_keys)]
+    {
+        contents.iter().for_each(|contents| overlay.file(&format!("root/{FOLDER}/{name}"), contents));
+    }
+    overlay
+}
+
+/// What the scripts know of this machine: how it reaches the network, and each store.
+fn site(manifest: &Manifest, interrupt: &Interrupt) -> String {
+    let network = network_in_brief(interrupt);
+    let layers = network.uplink().map(|uplink| network.stack_of(uplink)).unwrap_or_default();
+    let setting = |kind: &str, name: &str| {
+        layers.iter().find(|one| one.kind.as_deref() == Some(kind))?.settings.get(name).cloned()
+    };
+    let gateways = network.uplink().into_iter().flat_map(|uplink| network.gateways(uplink)).cloned();
+    let is_leased = network
+        .uplink()
+        .iter()
+        .flat_map(|one| &one.addresses)
+        .any(|one| one.family == "inet" && one.is_dynamic);
+    let variables = [
+        ("host", manifest.host.clone()),
+        ("made", manifest.made.seconds.to_string()),
+        ("addresses", if is_leased { String::new() } else { fixed_addresses(interrupt).join(" ") }),
+        ("gateways", Vec::from_iter(gateways).join(" ")),
+        ("vlan", setting("vlan", "id").unwrap_or_default()),
+        ("bond", setting("bond", "mode").unwrap_or_default()),
+    ];
+    let ways = Vec::from_iter(manifest.urls.iter().map(|url| way_to(url))).join(" || ");
+    variables.map(|(name, value)| format!("{name}={}\n", quoted(&value))).concat()
+        + &format!("find_repository() {{ {ways}; }}\n")
+}
+
+/// The call of a function in store.sh.
+fn way_to(url: &str) -> String {
+    let Some(directory) = directory_of(url) else { return format!("at_address {}", quoted(url)) };
+    let (directory, mounts) =
+        (directory.canonicalize().unwrap_or(directory), Mounts::of_system().unwrap_or_default());
+    let Some(mount) = mounts.of(&directory) else { return format!("on_disk '' {}", quoted(url)) };
+    let below = |top: &Path| {
+        quoted(&top.join(directory.strip_prefix(&mount.point).unwrap_or(&directory)).to_string_lossy())
+    };
+    match mount.kind.as_str() {
+        "nfs" | "nfs4" => format!("on_share nfs {} {}", quoted(&mount.source), below(&mount.root)),
+        "cifs" | "smb3" => format!("on_share cifs {} {}", quoted(&mount.source), below("/".as_ref())),
+        _ => format!("on_disk {} {}", quoted(&mount.source), below(&mount.root)),
+    }
+}

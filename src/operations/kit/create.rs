@@ -1,0 +1,410 @@
+//! Writes a kit's archive, and the page to print.
+
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::unix::fs::FileTypeExt as _;
+use std::path::{Path, PathBuf};
+
+use context::choosing::own_host;
+use context::exit::Failure;
+use context::opening::{self, prompts};
+use context::published::{RUNBOOKS, SiteFiles};
+use context::rotation;
+use context::{Context, RepositoryChoice};
+use engine::base::role::Role;
+use engine::base::secret::SecretText;
+use engine::base::time::Clock as _;
+use engine::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
+use engine::repo::keys::slots::list_slots;
+use engine::repo::open::Repository;
+use engine::store::directory_of;
+use engine::store::place::{self, AccessKey};
+use engine::sys::clock::SystemClock;
+use engine::sys::error::SysError;
+use engine::sys::file::{atomic_write, atomic_write_with, create_private_dir};
+use engine::text::escape;
+use recovery::drill::tool_less::RESTORE_SCRIPT;
+use tar::Header;
+
+use crate::kit::bootable::Image;
+use crate::kit::key::{KeyArgs, KitKey, of_repository};
+use crate::kit::note::{AccessNote, access_ids};
+use crate::kit::programs::{self, Programs};
+use crate::kit::test;
+use crate::kit::ways::SSH_KEYS;
+use crate::kit::{
+    Archive, CREDENTIALS, FOLDER, MANIFEST, Manifest, Note, PASSPHRASE, PROGRAM, SCHEMA, SITE, access,
+    not_covered, page,
+};
+
+/// This program, even if its file was replaced since it started.
+const OWN_PROGRAM: &str = "/proc/self/exe";
+
+/// The options of `lifeboat kit create`, whose help explains them.
+#[derive(Clone, Debug)]
+pub struct Request {
+    pub output: Option<PathBuf>,
+    pub print: bool,
+    pub bootable: bool,
+    pub test: bool,
+    pub program: Vec<PathBuf>,
+    pub key: KeyArgs,
+}
+
+pub struct Created {
+    pub archive: PathBuf,
+    pub page: Option<PathBuf>,
+    pub image: Option<PathBuf>,
+    /// What somebody who finds the kit can do with it.
+    pub risk: String,
+    pub left_out: Vec<String>,
+    pub manifest: Manifest,
+}
+
+pub fn create(request: &Request, context: &Context) -> Result<Created, Failure> {
+    let host = own_host(context)?;
+    let mut choice = context.repository(None)?;
+    let path = archive_path(request, &host, &choice, context)?;
+    let mut before = Archive::read(&path)?;
+    let image = request.bootable.then(|| Image::prepare(&path, context)).transpose()?;
+    let earlier_image = before.as_ref().and_then(|before| Note::of(&before.manifest, context)?.image);
+    // A new passphrase gives the kit's key another slot.
+    if let Some(before) = &mut before
+        && let Some(note) = Note::of(&before.manifest, context)
+    {
+        before.manifest.slot = note.slot;
+    }
+    expect_free_page(request, &path.with_extension("html"))?;
+    let programs = programs::gather(&request.program, before.as_ref().map(|_| path.as_path()))?;
+    let typed = of_repository(&mut choice)?;
+    let repository = opening::chosen(context, &choice, Role::Restorer)?;
+    repository.keyring().need(Role::Restorer, "making a kit")?;
+    expect_own(&path, before.as_ref(), &repository.config().fingerprint().to_string())?;
+    let mut left_out = Vec::new();
+    let site = site(&repository, &choice, context, &mut left_out)?;
+    let key = KitKey::make(&request.key, before.as_ref(), typed, &repository)?;
+    if request.bootable && key.is_inside {
+        let failure = Failure::usage("a kit that boots cannot have its key inside")
+            .hint("use --new-passphrase or --shares");
+        return Err(key.take_back(&repository, failure));
+    }
+    expect_no_shares(request, &key, &path.with_extension("html"))?;
+    let (ways, ssh_keys) = access::gather(&choice, key.passphrase.as_ref(), before.as_ref(), &mut left_out);
+    let manifest = Manifest {
+        schema: SCHEMA.into(),
+        made: context.clock.now(),
+        host,
+        urls: choice.urls().map(absolute).collect(),
+        fingerprint: repository.config().fingerprint().to_string(),
+        slot: key.slot.clone(),
+        sharing: key.sharing,
+        ways,
+        processors: [&std::env::consts::ARCH]
+            .into_iter()
+            .chain(programs.keys())
+            .map(|name| (*name).to_owned())
+            .collect(),
+    };
+    let access = match &key.passphrase {
+        Some(_) => access_ids(&choice, repository.client()).map(|ids| AccessNote {
+            ids,
+            were_used: false,
+            are_given_up: false,
+        }),
+        None => before.as_ref().and_then(|before| Note::of(&before.manifest, context)?.access),
+    };
+    let sealed = credentials(&choice, &key, before, &repository, &mut left_out, context);
+    let written = sealed.and_then(|credentials| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let contents =
+            Contents { manifest: &manifest, key: &key, site: site.as_ref(), credentials, ssh_keys, programs };
+        let sheets = page::page(&manifest, &name, &key, context);
+        contents.write(&path, &page::without_shares(&manifest, &name, &key, context).html())?;
+        // Regenerate an existing page, which is now stale, unless it holds the only copy of the shares.
+        let is_old = manifest.sharing.is_none() && page::is_at(&path.with_extension("html"));
+        Ok((request.print || !key.shares.is_empty() || is_old).then_some(sheets))
+    });
+    let sheets = written.map_err(|failure| key.take_back(&repository, failure))?;
+    let page = match sheets {
+        Some(sheets) => {
+            let page = path.with_extension("html");
+            atomic_write_with(&page, |file| file.write_all(sheets.html().as_bytes()))?;
+            Some(page)
+        }
+        None => None,
+    };
+    let title = choice.title();
+    let note = Note {
+        archive: path.clone(),
+        digest: site.map(|site| site.digest(&title)),
+        repository: title,
+        location: repository.client().location(),
+        slot: key.slot.clone(),
+        has_lost_key: false,
+        made: Some(manifest.made),
+        is_bound: Archive::read(&path)?.map(|kit| kit.is_bound()),
+        has_failed: false,
+        lacks_files: false,
+        access,
+        image: earlier_image,
+    };
+    note.save(context)?;
+    warn(&manifest, key.is_new, &repository, context)?;
+    if key.is_new {
+        rotation::keys_changed(context, &repository);
+    }
+    match &key.passphrase {
+        _ if !request.test || !left_out.is_empty() => {}
+        Some(passphrase) => {
+            if let Err(failure) = test::opens_alone(&path, passphrase, context) {
+                note.failed(context);
+                left_out.push(format!("something that this machine supplies; {}", failure.message()));
+            }
+        }
+        None => context.output.note("The renewed kit has not been tried, because that takes its passphrase."),
+    }
+    if let Some((image, kit)) = image.as_ref().zip(Archive::read(&path)?) {
+        let image = Some(image.write(&kit, context)?);
+        Note { image, ..Note::of(&manifest, context).unwrap_or(note) }.save(context)?;
+    }
+    Ok(Created {
+        archive: path,
+        page,
+        image: image.map(|image| image.path),
+        risk: page::risk(&key),
+        left_out,
+        manifest,
+    })
+}
+
+fn archive_path(
+    request: &Request,
+    host: &str,
+    choice: &RepositoryChoice,
+    context: &Context,
+) -> Result<PathBuf, Failure> {
+    let path = match request.output.clone() {
+        Some(path) if path.metadata().is_ok_and(|found| found.file_type().is_block_device()) => {
+            return Err(Failure::usage("a kit is written to a file")
+                .hint("copy its image to the stick afterwards; see `lifeboat man rebuild`"));
+        }
+        Some(path)
+            if request.bootable && path.extension().is_some_and(|end| end == "iso" || end == "img") =>
+        {
+            path.with_extension("tar")
+        }
+        Some(path) => path,
+        None => usual_name(host, choice, context)?,
+    };
+    Ok(std::path::absolute(&path).map_err(|error| SysError::at("find", &path, error))?)
+}
+
+/// The archive's default name. Among several repositories, only the default one goes without its name.
+fn usual_name(host: &str, choice: &RepositoryChoice, context: &Context) -> Result<PathBuf, Failure> {
+    let settings = context.settings()?;
+    let is_usual = settings.repository.len() < 2 || settings.defaults.repository == choice.name;
+    let name = choice.name.as_ref().filter(|_| !is_usual).map(|name| format!("-{}", name.replace('/', "_")));
+    Ok(format!("{FOLDER}-{host}{}.tar", name.unwrap_or_default()).into())
+}
+
+/// Refuses to overwrite the archive or the page of another repository's kit, which may be its only key.
+fn expect_own(path: &Path, before: Option<&Archive>, fingerprint: &str) -> Result<(), Failure> {
+    let archive = before.filter(|before| before.manifest.fingerprint != fingerprint).map(|_| path.to_owned());
+    let page = Some(path.with_extension("html")).filter(|page| page::is_of_another(page, fingerprint));
+    let files: Vec<PathBuf> = archive.into_iter().chain(page).collect();
+    let Some(first) = files.first() else { return Ok(()) };
+    let word = |path: &Path| escape::shell(&path.to_string_lossy());
+    let dir = word(&path.with_file_name(format!("other-kit-{}", SystemClock.now().seconds)));
+    let words: Vec<String> = files.iter().map(|file| word(file)).collect();
+    let text =
+        format!("{} belongs to the kit of another repository, and is not replaced", escape::path(first));
+    Err(Failure::usage(text).hint(format!(
+        "give the new kit another name, or move the old one away: mkdir {dir} && mv {} {dir}",
+        words.join(" ")
+    )))
+}
+
+/// Refuses to overwrite a file that is not a kit's printable page.
+fn expect_free_page(request: &Request, path: &Path) -> Result<(), Failure> {
+    if (request.print || request.key.shares.is_some()) && path.exists() && !page::is_at(path) {
+        return Err(Failure::usage(format!("{} exists, and is not the page of a kit", escape::path(path)))
+            .hint("move it away, or give the kit another name; nothing was changed"));
+    }
+    Ok(())
+}
+
+/// Refuses to overwrite the page of a kit that keeps its shares, because they cannot be printed again.
+fn expect_no_shares(request: &Request, key: &KitKey, page: &Path) -> Result<(), Failure> {
+    if request.print && key.sharing.is_some() && key.shares.is_empty() && page.exists() {
+        return Err(Failure::usage(format!("{} may hold the only copy of the shares", escape::path(page)))
+            .hint("print the page and delete the file, or leave out --print; the kit was not changed"));
+    }
+    Ok(())
+}
+
+/// Warns about jobs that this kit does not cover, and about earlier kits whose keys still work.
+fn warn(
+    manifest: &Manifest,
+    has_new_key: bool,
+    repository: &Repository,
+    context: &Context,
+) -> Result<(), Failure> {
+    for (job, repository) in manifest.jobs_elsewhere(context.settings()?) {
+        context.output.warning(&not_covered(job, repository));
+    }
+    for slot in list_slots(repository.client())? {
+        if has_new_key && slot.name != manifest.slot && slot.parts.is_some_and(|parts| parts.label == "kit") {
+            context.output.warning(&format!(
+                "an earlier kit, of this host or another, still opens the repository; if it is no longer \
+                 needed: lifeboat key remove {} --not-stolen",
+                escape::shell(&slot.name)
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Publishes and returns the configuration and its related files; `None` without a configuration file.
+fn site(
+    repository: &Repository,
+    choice: &RepositoryChoice,
+    context: &Context,
+    left_out: &mut Vec<String>,
+) -> Result<Option<SiteFiles>, Failure> {
+    let Some(path) = config::locate(context.global.config.as_deref(), &context.environment) else {
+        return Ok(None);
+    };
+    let files = SiteFiles::read(&path, context)?;
+    files.publish(repository)?;
+    files.remember(&choice.title(), context)?;
+    left_out.extend(files.left_out.iter().cloned());
+    Ok(Some(files))
+}
+
+/// Makes a directory URL absolute, for use on other machines.
+fn absolute(url: &str) -> String {
+    let path = directory_of(url).and_then(|path| std::path::absolute(path).ok());
+    path.map_or_else(|| url.to_owned(), |path| path.to_string_lossy().into_owned())
+}
+
+/// The buckets' access keys as an AWS credentials file, encrypted with the kit's passphrase. If an earlier
+/// kit's key is reused and its passphrase is unknown, that kit's credentials are copied unchanged, and
+/// reported unless they are known to be current.
+fn credentials(
+    choice: &RepositoryChoice,
+    key: &KitKey,
+    before: Option<Archive>,
+    repository: &Repository,
+    left_out: &mut Vec<String>,
+    context: &Context,
+) -> Result<Option<Vec<u8>>, Failure> {
+    let kept = before.and_then(|before| before.credentials).filter(|_| key.passphrase.is_none());
+    let mut text = String::new();
+    for url in choice.urls() {
+        let needed = place::parse(url)?.access_key(&choice.tuning, repository.client())?;
+        let Some(AccessKey { location, profile, lines }) = needed else { continue };
+        match lines {
+            Some(_) if text.contains(&profile) => {}
+            Some(key) => text.push_str(&format!("{profile}{}", key.expose())),
+            None if kept.is_some() => context.output.warning(&format!(
+                "the kit keeps its old access key for {location}; check it with `lifeboat kit test`"
+            )),
+            None => left_out.push(format!(
+                "a key for {location}: this machine has only one that expires; set AWS_ACCESS_KEY_ID and \
+                 AWS_SECRET_ACCESS_KEY, and run this again"
+            )),
+        }
+    }
+    let text = SecretText::new(text);
+    if text.expose().is_empty() {
+        return Ok(kept);
+    }
+    let receipts = context.state_dir()?.join("kit-credentials");
+    let Some(passphrase) = &key.passphrase else {
+        if !kept.as_ref().is_some_and(|sealed| receipt(&receipts, sealed, &text).exists()) {
+            left_out.push(
+                "the current S3 access key, unless it is unchanged since the kit was made; to add it, give \
+                 the kit a new key with --new-passphrase or --shares"
+                    .into(),
+            );
+        }
+        return Ok(kept);
+    };
+    let recipient = SlotRecipient::passphrase(passphrase.clone(), WORK_FACTOR_DEFAULT)?;
+    let sealed = recipient.seal_slot(text.expose().as_bytes(), &prompts())?;
+    create_private_dir(&receipts)?;
+    atomic_write(&receipt(&receipts, &sealed, &text), b"")?;
+    Ok(Some(sealed))
+}
+
+/// The file whose existence records that `sealed` contains `text`. The hash stays on this machine, because it
+/// would let a finder of the kit test guesses at the access key.
+fn receipt(directory: &Path, sealed: &[u8], text: &SecretText) -> PathBuf {
+    let hash = blake3::Hasher::new().update(sealed).update(text.expose().as_bytes()).finalize();
+    directory.join(hash.to_hex().as_str())
+}
+
+struct Contents<'a> {
+    manifest: &'a Manifest,
+    key: &'a KitKey,
+    site: Option<&'a SiteFiles>,
+    credentials: Option<Vec<u8>>,
+    ssh_keys: Option<Vec<u8>>,
+    programs: Programs,
+}
+
+impl Contents<'_> {
+    fn write(&self, path: &Path, page: &str) -> Result<(), Failure> {
+        Ok(atomic_write_with(path, |file| {
+            let mut archive = tar::Builder::new(io::BufWriter::new(file));
+            self.fill(&mut archive, page)?;
+            archive.into_inner()?.flush()
+        })?)
+    }
+
+    fn fill(&self, archive: &mut tar::Builder<impl Write>, page: &str) -> io::Result<()> {
+        let mut program = File::open(OWN_PROGRAM)?;
+        let mut header = self.header(0o755, program.metadata()?.len());
+        archive.append_data(&mut header, format!("{FOLDER}/{PROGRAM}"), &mut program)?;
+        for (processor, program) in &self.programs {
+            archive.append_data(
+                &mut self.header(0o755, program.len() as u64),
+                programs::path_of(processor),
+                &program[..],
+            )?;
+        }
+        let mut add = |name: &str, bytes: &[u8]| {
+            let mut header = self.header(0o600, bytes.len() as u64);
+            archive.append_data(&mut header, format!("{FOLDER}/{name}"), bytes)
+        };
+        // These types can always be serialised.
+        add(MANIFEST, &serde_json::to_vec_pretty(self.manifest).unwrap_or_default())?;
+        add("READ-ME.html", page.as_bytes())?;
+        add("restore.py", RESTORE_SCRIPT.as_bytes())?;
+        if let Some(credentials) = &self.credentials {
+            add(CREDENTIALS, credentials)?;
+        }
+        if let Some(keys) = &self.ssh_keys {
+            add(SSH_KEYS, keys)?;
+        }
+        if let Some(passphrase) = self.key.passphrase.as_ref().filter(|_| self.key.is_inside) {
+            add(PASSPHRASE, passphrase.expose().as_bytes())?;
+        }
+        for (name, text) in self.site.iter().flat_map(|site| &site.texts) {
+            let place = match name.split_once('@') {
+                Some((file, _)) => format!("{SITE}/{file}"),
+                None => format!("{SITE}/{RUNBOOKS}/{name}.toml"),
+            };
+            add(&place, text.as_bytes())?;
+        }
+        Ok(())
+    }
+
+    fn header(&self, mode: u32, length: u64) -> Header {
+        let mut header = Header::new_gnu();
+        header.set_mode(mode);
+        header.set_size(length);
+        header.set_mtime(self.manifest.made.seconds.try_into().unwrap_or_default());
+        header
+    }
+}

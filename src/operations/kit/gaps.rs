@@ -1,0 +1,82 @@
+//! What a kit does not cover, found by comparing configurations with what the kit's program has seen.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use config::model::Settings;
+use config::needs::{Purpose, describe, needs};
+use context::published::RUNBOOKS;
+use engine::repo::layout::host_for_key;
+use engine::text::escape;
+use serde::{Deserialize, Serialize};
+
+use crate::kit::Manifest;
+
+/// A host and a job of which the repository has a snapshot.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Series {
+    pub host: String,
+    pub job: Option<String>,
+}
+
+/// Something that a new machine cannot do with the kit alone. Its data comes back all the same.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Limit {
+    /// `notify`, `database` or `configuration`.
+    pub kind: String,
+    pub text: String,
+}
+
+/// The limits of a kit that has this configuration.
+pub fn limits(settings: &Settings) -> Vec<Limit> {
+    let limit = |(source, purpose)| {
+        let (kind, what) = match purpose {
+            Purpose::Channel(name) => ("notify", format!("notify through the channel {name}")),
+            Purpose::Database { name, job } => {
+                ("database", format!("log in to the database {name} of job {job}"))
+            }
+            // The kit has a key of its own, and exclude files matter only for later backups.
+            Purpose::Repository(_) | Purpose::Excludes { .. } => return None,
+        };
+        Some(Limit { kind: kind.into(), text: format!("{what}: it lacks {}", describe(&source)?) })
+    };
+    needs(settings).into_iter().filter_map(limit).collect()
+}
+
+/// The jobs of `settings`, as (host, job), that belong into the kit's repository but have no backup there.
+/// `own` is the host whose configuration it is.
+pub fn unsaved(
+    kit: &Manifest,
+    (own, settings): (&str, &Settings),
+    saved: &[Series],
+) -> Vec<(String, String)> {
+    let mut unsaved = Vec::new();
+    for (name, job) in &settings.job {
+        let repository = settings.repository_of(job).and_then(|name| settings.repository.get(name));
+        let host = job.host.as_deref().unwrap_or(own);
+        // Hosts may share a configuration and run only some of its jobs, but all run the scheduled ones.
+        let may_be_shared = job.schedule.is_none() && job.host.is_none();
+        let is_its = |one: &Series| {
+            one.job.as_ref() == Some(name) && (may_be_shared || host_for_key(&one.host) == host_for_key(host))
+        };
+        // Without a configured repository, an option or a variable names it, as it did for this host's kit.
+        let is_in_kit = repository.map_or(host_for_key(own) == host_for_key(&kit.host), |one| kit.opens(one));
+        if is_in_kit && !saved.iter().any(is_its) {
+            unsaved.push((host.to_owned(), name.clone()));
+        }
+    }
+    unsaved
+}
+
+/// A sentence for each of the kit's files in `site` that is not among those that opening it has `written`.
+pub fn not_back(site: &Path, written: &[PathBuf]) -> Vec<String> {
+    let names: BTreeSet<_> = written.iter().filter_map(|path| path.file_name()).collect();
+    let dirs = [site.to_owned(), site.join(RUNBOOKS)];
+    let files = dirs.iter().flat_map(|dir| fs::read_dir(dir).into_iter().flatten().flatten());
+    let lost = files.filter(|file| file.path().is_file() && !names.contains(file.file_name().as_os_str()));
+    let say = |file: fs::DirEntry| {
+        format!("{} does not come back from the repository; renew the kit", escape::path(file.file_name()))
+    };
+    lost.map(say).collect()
+}

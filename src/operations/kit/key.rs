@@ -1,0 +1,230 @@
+//! The kit's key: a passphrase for a separate key slot, typed, generated, or divided into shares.
+
+use std::path::Path;
+
+use context::exit::Failure;
+use context::new_keys::NewPassphraseArgs;
+use context::opening::{prompts, read_passphrase};
+use context::secrets::{PassphraseSource, ask_new};
+use context::{Context, RepositoryChoice};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::base::saved;
+use engine::base::secret::SecretText;
+use engine::base::time::Clock as _;
+use engine::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
+use engine::crypto::shares::{SHARES_MAX, ShareError, TypedShare, combine, generate_shares};
+use engine::repo::keys::certificate::ANY_HOST;
+use engine::repo::keys::slots::{NewSlot, create_slot, list_slots, remove_slot};
+use engine::repo::open::Repository;
+use engine::sys::clock::SystemClock;
+use engine::sys::file::read_text;
+
+use crate::kit::{Archive, FILE_MAX_BYTES, PASSPHRASE, Sharing};
+
+/// The number of letters and digits in a share.
+const SHARE_LEN: usize = 48;
+
+/// The passphrase that opens a kit, and its key slot.
+#[derive(Default)]
+pub struct KitKey {
+    /// `None` if the key is reused from an earlier kit whose archive did not contain the passphrase.
+    pub passphrase: Option<SecretText>,
+    pub slot: String,
+    pub is_new: bool,
+    /// True if the archive contains the passphrase.
+    pub is_inside: bool,
+    pub sharing: Option<Sharing>,
+    /// The shares to print; empty if they were printed for an earlier kit.
+    pub shares: Vec<SecretText>,
+}
+
+impl KitKey {
+    /// Picks the key, in order of preference: as requested by `args`, from the kit being updated, the `typed`
+    /// passphrase, or a new passphrase.
+    pub fn make(
+        args: &KeyArgs,
+        before: Option<&Archive>,
+        typed: Option<SecretText>,
+        repository: &Repository,
+    ) -> Result<Self, Failure> {
+        let new = |passphrase: SecretText| Self::add(passphrase, repository);
+        if let Some(sharing) = args.shares {
+            let (passphrase, shares) = generate_shares(sharing.needed, sharing.total);
+            return Ok(Self { sharing: Some(sharing), shares, ..new(passphrase)? });
+        }
+        if args.key_inside {
+            return Ok(Self { is_inside: true, ..new(generate_shares(2, 2).0)? });
+        }
+        if let Some(passphrase) = args.passphrase.read()? {
+            return new(passphrase);
+        }
+        let slots = list_slots(repository.client())?;
+        let is_there = |before: &&Archive| slots.iter().any(|slot| slot.name == before.manifest.slot);
+        let old = |slot: &str| Self { slot: slot.to_owned(), ..Self::default() };
+        match (before.filter(is_there), typed) {
+            (Some(before), typed) => Ok(Self {
+                passphrase: before
+                    .passphrase
+                    .as_deref()
+                    .and_then(|bytes| saved::secret(bytes).ok())
+                    .or(typed.filter(|_| repository.keyring().origin() == before.manifest.slot)),
+                is_inside: before.passphrase.is_some(),
+                sharing: before.manifest.sharing,
+                ..old(&before.manifest.slot)
+            }),
+            (None, Some(passphrase)) => {
+                Ok(Self { passphrase: Some(passphrase), ..old(repository.keyring().origin()) })
+            }
+            (None, None) => new(ask_new("New passphrase for the kit: ").map_err(|failure| {
+                failure.hint("give the kit a key with --new-passphrase-file, --shares 2/3 or --key-inside")
+            })?),
+        }
+    }
+
+    fn add(passphrase: SecretText, repository: &Repository) -> Result<Self, Failure> {
+        let recipient = SlotRecipient::passphrase(passphrase.clone(), WORK_FACTOR_DEFAULT)?;
+        let new = NewSlot {
+            role: Role::Restorer,
+            label: "kit",
+            host: ANY_HOST,
+            group: None,
+            created: SystemClock.now(),
+        };
+        let slot = create_slot(repository.client(), repository.keyring(), &recipient, &new, &prompts())?;
+        Ok(Self { passphrase: Some(passphrase), slot: slot.to_string(), is_new: true, ..Self::default() })
+    }
+
+    /// Removes the newly added slot after creating the kit has failed.
+    pub fn take_back(&self, repository: &Repository, failure: Failure) -> Failure {
+        if !self.is_new {
+            return failure;
+        }
+        match remove_slot(repository.client(), repository.keyring(), &self.slot) {
+            Ok(()) => failure,
+            Err(_) => failure.hint(format!("remove its key: lifeboat key remove {}", self.slot)),
+        }
+    }
+}
+
+/// The repository's passphrase, unless identity files are given. Cached in `choice` to prompt only once.
+pub fn of_repository(choice: &mut RepositoryChoice) -> Result<Option<SecretText>, Failure> {
+    if !choice.identity_files.is_empty() {
+        return Ok(None);
+    }
+    let source = choice.passphrase.clone().unwrap_or(PassphraseSource::Terminal);
+    let passphrase = read_passphrase(&source, choice)?;
+    choice.passphrase = Some(PassphraseSource::Text(passphrase.clone()));
+    Ok(Some(passphrase))
+}
+
+/// The passphrase of the kit unpacked in `dir`, taken from the options, the kit, shares or the terminal.
+pub fn of_kit(
+    dir: &Path,
+    sharing: Option<Sharing>,
+    shares_file: Option<&Path>,
+    context: &Context,
+) -> Result<SecretText, Failure> {
+    if let Some(file) = shares_file {
+        let text = SecretText::new(read_text(file, FILE_MAX_BYTES)?);
+        return combine(&shares_in(text.expose())?).map_err(refused);
+    }
+    let inside = Some(dir.join(PASSPHRASE)).filter(|path| path.exists());
+    let source = PassphraseSource::of_flags(&context.global)
+        .or(inside.map(PassphraseSource::File))
+        .or_else(|| PassphraseSource::of_environment(&context.environment));
+    match (source, sharing) {
+        (Some(source), _) => source.read(""),
+        (None, Some(sharing)) => ask_shares(sharing.needed, Vec::new(), context),
+        (None, None) => {
+            let typed = PassphraseSource::Terminal.read("Passphrase of the kit, or a share: ")?;
+            match TypedShare::parse(typed.expose()) {
+                Ok(share) => ask_shares(share.needed, vec![share], context),
+                Err(_) => Ok(typed),
+            }
+        }
+    }
+}
+
+/// Parses a file of shares. Each starts on a new line and may wrap onto the next, as on the printed page.
+fn shares_in(text: &str) -> Result<Vec<TypedShare>, Failure> {
+    let mut lines = saved::entries(text).map(|(number, line)| (line, number));
+    let mut shares = Vec::new();
+    while let Some((line, number)) = lines.next() {
+        let share = TypedShare::parse(line)
+            .or_else(|error| TypedShare::parse(&[line, lines.next().ok_or(error)?.0].concat()));
+        shares.push(share.map_err(|error| refused(error).context(format!("the share from line {number}")))?);
+    }
+    Ok(shares)
+}
+
+fn refused(error: ShareError) -> Failure {
+    Failure::new(ErrorKind::Key, error.to_string())
+}
+
+/// Explains why `typed` was refused. The page prints a share on two lines, so one may have been left out.
+fn why_not(typed: &str, error: &ShareError) -> String {
+    match typed.chars().filter(char::is_ascii_alphanumeric).count() {
+        count @ ..SHARE_LEN => format!(
+            "this share is incomplete: it has {count} of {SHARE_LEN} characters; type both lines as one"
+        ),
+        _ => error.to_string(),
+    }
+}
+
+/// Prompts for each share in turn, asking again after a typo.
+fn ask_shares(needed: u8, mut shares: Vec<TypedShare>, context: &Context) -> Result<SecretText, Failure> {
+    while shares.len() < usize::from(needed) {
+        let prompt = format!("Share {} of {needed}: ", shares.len() + 1);
+        let typed =
+            context.output.answer(&prompt, "name a file with one share per line: --shares-file FILE")?;
+        match TypedShare::parse(&typed) {
+            Ok(share) if shares.iter().any(|other| other.is_same(&share)) => {
+                prompts().message("This is a share that you have typed already.");
+            }
+            Ok(share) => shares.push(share),
+            Err(error) => prompts().message(&format!("{}.", why_not(&typed, &error))),
+        }
+    }
+    combine(&shares).map_err(refused)
+}
+
+/// The key of a new kit.
+#[derive(Clone, Debug, Default, clap::Args)]
+#[command(next_help_heading = "The kit's key")]
+pub struct KeyArgs {
+    /// Print N shares of a new key, any M of which open the repository; each on its own sheet
+    #[arg(long, value_name = "M/N", value_parser = parse_sharing, conflicts_with = "key_inside")]
+    pub shares: Option<Sharing>,
+
+    /// Put a new key into the archive: whoever has the archive can read every backup
+    #[arg(long)]
+    pub key_inside: bool,
+
+    #[command(flatten)]
+    pub passphrase: NewPassphraseArgs,
+}
+
+fn parse_sharing(text: &str) -> Result<Sharing, String> {
+    let wrong =
+        || format!("expected M/N, such as 2/3: N shares (2 to {SHARES_MAX}), any M of which are enough");
+    let (needed, total) = text.split_once('/').ok_or_else(wrong)?;
+    let (needed, total) = (needed.parse().map_err(|_| wrong())?, total.parse().map_err(|_| wrong())?);
+    ((2..=total).contains(&needed) && total <= SHARES_MAX)
+        .then_some(Sharing { needed, total })
+        .ok_or_else(wrong)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_line_of_a_share_is_called_incomplete_and_a_whole_one_mistyped() {
+        let shares = generate_shares(2, 2).1;
+        let share = shares[0].expose();
+        assert!(why_not(&share[..26], &ShareError::Mistyped).contains("incomplete"));
+        assert!(why_not(share, &ShareError::Mistyped).contains("mistyped"));
+        assert_eq!(share.len(), SHARE_LEN);
+    }
+}

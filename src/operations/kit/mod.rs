@@ -1,0 +1,158 @@
+//! The recovery kit. This file has its archive's format, and `note` what this machine remembers of its kits.
+
+pub mod access;
+mod bootable;
+pub mod create;
+pub mod gaps;
+pub mod key;
+mod note;
+pub mod open;
+pub mod page;
+pub mod programs;
+pub mod test;
+pub mod ways;
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::Path;
+
+use config::model::Settings;
+use config::repository::RepositorySettings;
+use context::exit::Failure;
+use engine::base::time::Timestamp;
+use engine::store::directory_of;
+use engine::sys::error::SysError;
+use engine::text::escape;
+use serde::{Deserialize, Serialize};
+
+pub use self::note::{Affected, Note, after_passwd, after_removal, look_at_access, look_for_key, problems};
+use crate::kit::ways::{SSH_KEYS, Way};
+
+pub const FOLDER: &str = "lifeboat-kit";
+/// The files in the kit: the program, the manifest, a passphrase, access keys, and the configuration.
+pub const PROGRAM: &str = "lifeboat";
+pub const MANIFEST: &str = "kit.json";
+pub const PASSPHRASE: &str = "passphrase";
+pub const CREDENTIALS: &str = "aws-credentials.age";
+pub const SITE: &str = "site";
+
+pub const SCHEMA: &str = "lifeboat.kit/1";
+/// Maximum size of a kit file that is read into memory.
+pub const FILE_MAX_BYTES: u64 = 1 << 20;
+
+/// How many shares there are, and how many are needed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sharing {
+    pub needed: u8,
+    pub total: u8,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Manifest {
+    pub schema: String,
+    pub made: Timestamp,
+    /// The host whose configuration the kit restores.
+    pub host: String,
+    /// The repository's stores; the main one comes first.
+    pub urls: Vec<String>,
+    pub fingerprint: String,
+    /// The key slot for the kit's passphrase.
+    pub slot: String,
+    /// Set if the passphrase is divided into shares.
+    pub sharing: Option<Sharing>,
+    /// How to reach the stores whose address does not say it.
+    #[serde(default)]
+    pub ways: Vec<Way>,
+    /// The processors that it has a program for, beginning with that of `lifeboat`.
+    #[serde(default)]
+    pub processors: Vec<String>,
+}
+
+impl Manifest {
+    pub fn opens(&self, repository: &RepositorySettings) -> bool {
+        let place =
+            |url: &str| directory_of(url).unwrap_or_else(|| url.split('?').next().unwrap_or(url).into());
+        self.urls.iter().any(|url| place(url) == place(&repository.url))
+    }
+
+    /// The jobs that use a different repository from the kit's, as (job, repository) pairs. Empty if the
+    /// kit's repository is not configured here, which means that the kit belongs to another site.
+    pub fn jobs_elsewhere<'a>(&self, settings: &'a Settings) -> Vec<(&'a str, &'a str)> {
+        let is_its = |one: &RepositorySettings| self.opens(one);
+        if !settings.repository.values().any(is_its) {
+            return Vec::new();
+        }
+        let jobs =
+            settings.job.iter().filter_map(|(name, job)| Some((name.as_str(), settings.repository_of(job)?)));
+        jobs.filter(|(_, repository)| !settings.repository.get(*repository).is_some_and(is_its)).collect()
+    }
+}
+
+/// The warning that a kit does not cover `job`, with the command to create one that does.
+pub fn not_covered(job: &str, repository: &str) -> String {
+    let (name, file) = (escape::shell(repository), escape::shell(&format!("{FOLDER}-{repository}.tar")));
+    format!(
+        "job {job} is in the repository {name}, which needs its own kit: `lifeboat kit create --repo {name} \
+         --output {file}`; test each with `lifeboat kit test FILE --repo NAME`"
+    )
+}
+
+/// Whether `file` is, or was, a part of an unpacked kit.
+pub fn is_unpacked(file: &Path) -> bool {
+    file.parent().is_some_and(|dir| dir.ends_with(FOLDER) || dir.join(MANIFEST).exists())
+}
+
+/// Whether the repository's only available key is the passphrase file left by `kit open`.
+pub fn is_only_key(repository: &RepositorySettings) -> bool {
+    repository.passphrase_file.as_deref().is_some_and(is_unpacked)
+        && !repository.identity_file.iter().any(|file| file.exists())
+}
+
+/// A kit's archive, without the program and the configuration.
+pub struct Archive {
+    pub manifest: Manifest,
+    pub passphrase: Option<Vec<u8>>,
+    pub credentials: Option<Vec<u8>>,
+    pub ssh_keys: Option<Vec<u8>>,
+    /// Whether it has any file that is sealed with its passphrase.
+    has_sealed: bool,
+    has_site: bool,
+}
+
+impl Archive {
+    /// Whether the kit works only with the passphrase that it was made with: it contains that, or its shares
+    /// are printed, or it has secrets that are sealed with it.
+    pub fn is_bound(&self) -> bool {
+        self.passphrase.is_some() || self.manifest.sharing.is_some() || self.has_sealed
+    }
+
+    /// Reads the archive at `path`; `None` if there is no file.
+    pub fn read(path: &Path) -> Result<Option<Self>, Failure> {
+        let file = match File::open(path) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+            file => file.map_err(|error| SysError::at("read", path, error))?,
+        };
+        let no_kit = || Failure::usage(format!("{} is not a kit", escape::path(path)));
+        let (mut manifest, mut passphrase, mut credentials, mut ssh_keys) = (None, None, None, None);
+        let (mut has_sealed, mut has_site) = (false, false);
+        for entry in tar::Archive::new(file).entries().map_err(|_| no_kit())? {
+            let mut entry = entry.map_err(|_| no_kit())?;
+            let name = entry.path().map_err(|_| no_kit())?.into_owned();
+            let name = name.strip_prefix(FOLDER).map_err(|_| no_kit())?.to_owned();
+            has_sealed |= name.extension().is_some_and(|extension| extension == "age");
+            has_site |= name.starts_with(SITE);
+            let place = match name.to_str() {
+                Some(MANIFEST) => &mut manifest,
+                Some(PASSPHRASE) => &mut passphrase,
+                Some(CREDENTIALS) => &mut credentials,
+                Some(SSH_KEYS) => &mut ssh_keys,
+                _ => continue,
+            };
+            let mut bytes = Vec::new();
+            entry.by_ref().take(FILE_MAX_BYTES).read_to_end(&mut bytes).map_err(|_| no_kit())?;
+            *place = Some(bytes);
+        }
+        let manifest = manifest.and_then(|bytes| serde_json::from_slice(&bytes).ok()).ok_or_else(no_kit)?;
+        Ok(Some(Self { manifest, passphrase, credentials, ssh_keys, has_sealed, has_site }))
+    }
+}

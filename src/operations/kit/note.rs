@@ -1,0 +1,318 @@
+//! What this machine remembers of the kits that it has made, and whether they still work.
+//!
+//! `key passwd`, `key remove` and `kit test` write what they find into the notes, and `status` reads only
+//! these, so all of them agree. `status` follows the newest kit of each repository: older ones are ended on
+//! purpose.
+
+use std::path::PathBuf;
+
+use context::exit::Failure;
+use context::published::SiteFiles;
+use context::{Context, RepositoryChoice};
+use engine::base::time::Timestamp;
+use engine::repo::keys::slots::list_slots;
+use engine::repo::keys::slots::name::SlotName;
+use engine::store::client::Client;
+use engine::store::place;
+use engine::sys::file::{atomic_write, read_json};
+use engine::text::escape;
+use monitoring::health::kind::Kind;
+use monitoring::health::picture::Problem;
+use serde::{Deserialize, Serialize};
+
+use crate::kit::bootable::ImageNote;
+use crate::kit::{Archive, FILE_MAX_BYTES, Manifest};
+
+/// The note of the last kit, which earlier releases read too, and the list of those before it.
+const LAST: &str = "kit";
+const EARLIER: &str = "kits";
+const EARLIER_MAX: usize = 100;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Note {
+    pub archive: PathBuf,
+    /// The repository's name in the configuration, or its address if it has none.
+    pub repository: String,
+    pub location: String,
+    /// A hash of the configuration and the files beside it.
+    pub digest: Option<String>,
+    /// The slot that opens the kit now; a new passphrase changes it, unlike the one in the archive.
+    pub slot: String,
+    /// True if `slot` was missing from the repository when last checked.
+    pub has_lost_key: bool,
+    /// The time in the kit's manifest, by which a copy of the archive is recognised.
+    #[serde(default)]
+    pub made: Option<Timestamp>,
+    /// As [`Archive::is_bound`]; unknown in the notes of earlier releases.
+    #[serde(default)]
+    pub is_bound: Option<bool>,
+    /// True if the last `kit test` could not open the repository, and not for lack of the passphrase.
+    #[serde(default)]
+    pub has_failed: bool,
+    /// True if the last `kit test` has opened the repository, but could not read a file of each job.
+    #[serde(default)]
+    pub lacks_files: bool,
+    #[serde(default)]
+    pub access: Option<AccessNote>,
+    /// The last bootable image of this kit, or of one that it has replaced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image: Option<ImageNote>,
+}
+
+/// The access keys in a kit. It may have keys of its own, so only those count as given up that this machine has used too.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct AccessNote {
+    /// A hash of their ids.
+    pub ids: String,
+    pub were_used: bool,
+    pub are_given_up: bool,
+}
+
+/// A hash of the ids of the lasting access keys by which this process opens `choice`; `None` if there are none.
+pub fn access_ids(choice: &RepositoryChoice, client: &Client) -> Option<String> {
+    let keys = choice
+        .urls()
+        .filter_map(|url| place::parse(url).ok()?.access_key(&choice.tuning, client).ok()??.lines);
+    let ids: String = keys.filter_map(|key| key.expose().lines().next().map(str::to_owned)).collect();
+    (!ids.is_empty()).then(|| blake3::hash(ids.as_bytes()).to_hex().to_string())
+}
+
+/// Records whether this machine still uses the access keys of its kits for `choice`.
+pub fn look_at_access(context: &Context, choice: &RepositoryChoice, client: &Client) {
+    let location = client.location();
+    if Note::all(context).iter().any(|note| note.location == location && note.access.is_some())
+        && let Some(ids) = access_ids(choice, client)
+    {
+        update(context, |note| {
+            if let Some(access) = note.access.as_mut().filter(|_| note.location == location) {
+                access.were_used |= access.ids == ids;
+                access.are_given_up = access.were_used && access.ids != ids;
+            }
+        });
+    }
+}
+
+fn load<T: serde::de::DeserializeOwned>(name: &str, context: &Context) -> Option<T> {
+    read_json(&context.state_dir().ok()?.join(name), FILE_MAX_BYTES)
+}
+
+/// Writes `notes`, which are sorted oldest first.
+fn store(notes: &[Note], context: &Context) -> Result<(), Failure> {
+    let Some((last, earlier)) = notes.split_last() else { return Ok(()) };
+    let state = context.state_dir()?;
+    // These types can always be serialised.
+    if !earlier.is_empty() || state.join(EARLIER).exists() {
+        let kept = &earlier[earlier.len().saturating_sub(EARLIER_MAX)..];
+        atomic_write(&state.join(EARLIER), &serde_json::to_vec(kept).unwrap_or_default())?;
+    }
+    Ok(atomic_write(&state.join(LAST), &serde_json::to_vec(last).unwrap_or_default())?)
+}
+
+/// Lets `change` look at each note.
+fn update(context: &Context, change: impl FnMut(&mut Note)) {
+    let before = Note::all(context);
+    let mut notes = before.clone();
+    notes.iter_mut().for_each(change);
+    if notes != before
+        && let Err(failure) = store(&notes, context)
+    {
+        context.output.warning(&format!("{}; `status` may be wrong about the kit", failure.message()));
+    }
+}
+
+impl Note {
+    /// The note of the last kit.
+    pub fn read(context: &Context) -> Option<Self> {
+        load(LAST, context)
+    }
+
+    /// The notes of all kits, oldest first.
+    fn all(context: &Context) -> Vec<Self> {
+        let mut notes: Vec<Self> = load(EARLIER, context).unwrap_or_default();
+        if let Some(last) = Self::read(context) {
+            notes.retain(|one| one.archive != last.archive);
+            notes.push(last);
+        }
+        notes
+    }
+
+    /// The note of the kit with this manifest, if this machine has made it.
+    pub fn of(manifest: &Manifest, context: &Context) -> Option<Self> {
+        let is_it = |one: &Self| match one.made {
+            Some(made) => made == manifest.made,
+            None => {
+                matches!(Archive::read(&one.archive), Ok(Some(kit)) if kit.manifest.made == manifest.made)
+            }
+        };
+        Self::all(context).into_iter().rfind(is_it)
+    }
+
+    /// Saves the note of a kit that was just made.
+    pub fn save(&self, context: &Context) -> Result<(), Failure> {
+        let mut notes = Self::all(context);
+        notes.retain(|one| one.archive != self.archive);
+        notes.push(self.clone());
+        store(&notes, context)
+    }
+
+    /// Records that the kit has opened the repository, with `slot` if that is known.
+    pub fn opened(&self, slot: Option<&str>, lacks_files: bool, context: &Context) {
+        self.amend(context, |note| {
+            note.slot = slot.unwrap_or(&self.slot).to_owned();
+            (note.has_lost_key, note.has_failed, note.lacks_files) = (false, false, lacks_files);
+            note.access.take_if(|access| access.are_given_up);
+        });
+    }
+
+    pub fn failed(&self, context: &Context) {
+        self.amend(context, |note| note.has_failed = true);
+    }
+
+    fn amend(&self, context: &Context, change: impl Fn(&mut Self)) {
+        update(context, |note| {
+            if note.archive == self.archive {
+                change(note);
+            }
+        });
+    }
+
+    /// Why the kit is out of date, if it is.
+    pub fn complaint(&self, context: &Context) -> Option<&'static str> {
+        if self.has_lost_key {
+            return Some("the kit's key no longer opens the repository");
+        }
+        if self.has_failed {
+            return Some("the kit did not open the repository in its last test");
+        }
+        if self.access.as_ref().is_some_and(|access| access.are_given_up) {
+            return Some(
+                "the kit has an access key that this machine no longer uses; if that still works, `lifeboat kit test` says so",
+            );
+        }
+        self.is_outdated(context)
+            .then_some("the kit is older than the configuration, runbooks or plans, or than the host's name")
+    }
+
+    /// Whether the configuration, the runbooks or the plans have changed since the kit was made.
+    pub fn is_outdated(&self, context: &Context) -> bool {
+        let path = config::locate(context.global.config.as_deref(), &context.environment);
+        let files = path.and_then(|path| SiteFiles::read(&path, context).ok());
+        files.is_some_and(|files| self.digest != Some(files.digest(&self.repository)))
+    }
+
+    /// The command that makes the kit anew.
+    pub fn renewal(&self, context: &Context) -> String {
+        let bootable = if self.image.is_some() { " --bootable" } else { "" };
+        let command = format!(
+            "lifeboat kit create{bootable} --output {}",
+            escape::shell(&self.archive.to_string_lossy())
+        );
+        if context.settings().is_ok_and(|settings| settings.repository.len() > 1) {
+            return format!("{command} --repo {}", escape::shell(&self.repository));
+        }
+        command
+    }
+
+    fn is_bound(&self) -> bool {
+        let read = || Some(Archive::read(&self.archive).ok()??.is_bound());
+        self.is_bound.or_else(read).unwrap_or(true)
+    }
+}
+
+/// The newest kit of each repository.
+fn followed(context: &Context) -> Vec<Note> {
+    let mut newest: Vec<Note> = Vec::new();
+    for note in Note::all(context).into_iter().rev() {
+        let is_configured = context.settings().is_ok_and(|all| all.repository.contains_key(&note.repository));
+        let is_other = |one: &Note| one.location != note.location && one.repository != note.repository;
+        if newest.is_empty() || is_configured && newest.iter().all(is_other) {
+            newest.push(note);
+        }
+    }
+    newest
+}
+
+/// The problems that `status` shows for kits that are out of date.
+pub fn problems(context: &Context) -> Vec<Problem> {
+    let problem = |note: &Note| {
+        let of_image = || note.image.as_ref()?.complaint(note.made, context.interrupt_flag());
+        // A new kit would read no more.
+        let (text, command) = match note.complaint(context).or_else(of_image) {
+            Some(text) => (text, note.renewal(context)),
+            None if note.lacks_files => (
+                "the kit could not read a file of each job in its last test",
+                format!("lifeboat kit test {}", escape::shell(&note.archive.to_string_lossy())),
+            ),
+            None => return None,
+        };
+        Some(Problem::new("kit", text.into(), command).of_kind(Kind::KitOutdated))
+    };
+    followed(context).iter().filter_map(problem).collect()
+}
+
+/// Records whether the repository still has the slots of its kits.
+pub fn look_for_key(context: &Context, client: &Client) {
+    let location = client.location();
+    if Note::all(context).iter().any(|note| note.location == location)
+        && let Ok(slots) = list_slots(client)
+    {
+        update(context, |note| {
+            if note.location == location {
+                note.has_lost_key = !slots.iter().any(|slot| slot.name == note.slot);
+            }
+        });
+    }
+}
+
+/// A kit that a change of keys has affected.
+#[derive(Debug, Serialize)]
+pub struct Affected {
+    /// `None` if another machine has made the kit.
+    pub archive: Option<PathBuf>,
+    /// False if the kit opens with the new passphrase.
+    pub is_spoiled: bool,
+    pub text: String,
+}
+
+/// The kits that `slot` has opened until now.
+fn opened_by(slot: &str, context: &Context) -> Vec<Note> {
+    Note::all(context).into_iter().filter(|note| note.slot == slot).collect()
+}
+
+fn spoiled(note: &Note, why: &str, context: &Context) -> Affected {
+    note.amend(context, |note| note.has_lost_key = true);
+    let (path, command) = (escape::path(&note.archive), note.renewal(context));
+    let text = format!("the kit {path} and its copies no longer work{why}; make it anew: {command}");
+    Affected { archive: Some(note.archive.clone()), is_spoiled: true, text }
+}
+
+/// The kit of another machine, if the slot was made for one.
+fn foreign(slot: &str, what: &str) -> Option<Affected> {
+    SlotName::parse(slot).filter(|name| name.label == "kit")?;
+    let text = format!("{} was the key of a kit that another machine has made: {what}", escape::text(slot));
+    Some(Affected { archive: None, is_spoiled: true, text })
+}
+
+/// Records that `slot` was removed, and returns the kits that it opened.
+pub fn after_removal(slot: &str, context: &Context) -> Vec<Affected> {
+    match opened_by(slot, context).as_slice() {
+        [] => Vec::from_iter(foreign(slot, "that kit no longer works")),
+        notes => notes.iter().map(|note| spoiled(note, "", context)).collect(),
+    }
+}
+
+/// Records that the slot `new` has replaced `old` with another passphrase, and returns the kits of `old`.
+pub fn after_passwd(old: &str, new: &str, context: &Context) -> Vec<Affected> {
+    let affected = |note: &Note| {
+        if note.is_bound() {
+            return spoiled(note, ", because it depends on the old passphrase", context);
+        }
+        note.amend(context, |note| (note.slot, note.has_lost_key) = (new.to_owned(), false));
+        let text = format!("the kit {} now opens with the new passphrase only", escape::path(&note.archive));
+        Affected { archive: Some(note.archive.clone()), is_spoiled: false, text }
+    };
+    match opened_by(old, context).as_slice() {
+        [] => Vec::from_iter(foreign(old, "run `lifeboat kit test` there")),
+        notes => notes.iter().map(affected).collect(),
+    }
+}

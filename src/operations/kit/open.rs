@@ -1,0 +1,229 @@
+//! Opens a kit: the first step on an empty machine.
+//!
+//! It converts a passphrase or shares to key files for the next commands, such as `bootstrap`.
+
+use std::path::{Path, PathBuf};
+
+use config::environment;
+use config::global::GlobalArgs;
+use context::Context;
+use context::RepositoryChoice;
+use context::exit::Outcome;
+use context::exit::{CommandResult, Failure};
+use engine::base::error_kind::ErrorKind;
+use engine::base::secret::SecretText;
+use engine::crypto::identities::IdentitySet;
+use engine::store::place::{self, Scheme};
+use engine::sys::file::{atomic_write, create_private, create_private_dir, read_bounded, remove_if_present};
+use engine::text::escape;
+
+use crate::bootstrap;
+use crate::bootstrap::BroughtBack;
+use crate::kit::{CREDENTIALS, FILE_MAX_BYTES, FOLDER, MANIFEST, Manifest, PASSPHRASE, SITE, access, key};
+
+/// The options of `lifeboat kit open`, whose help explains them.
+#[derive(Clone, Debug)]
+pub struct Request {
+    pub dir: Option<PathBuf>,
+    pub shares_file: Option<PathBuf>,
+    pub host: Option<String>,
+    pub force: bool,
+    pub recover: bool,
+}
+
+/// Does what `lifeboat recover --apply` does.
+pub type Recover = fn(RepositoryChoice, &Context) -> CommandResult;
+
+/// Opens the kit, and lets `show` report the configuration that has come back.
+pub fn open(
+    request: &Request,
+    context: &Context,
+    show: fn(&BroughtBack, &Context) -> CommandResult,
+    recover: Recover,
+) -> CommandResult {
+    let dir = request.dir.clone().unwrap_or_else(own_dir);
+    let manifest = manifest(&dir, context)?;
+    let kept = dir.join(PASSPHRASE);
+    let before = kept.exists().then(|| read_bounded(&kept, FILE_MAX_BYTES)).transpose()?;
+    let passphrase = key::of_kit(&dir, manifest.sharing, request.shares_file.as_deref(), context)?;
+    create_private_dir(&dir)?;
+    // The machine's next backup must not get the passphrase.
+    if dir.join(MANIFEST).exists() {
+        atomic_write(&dir.join(".lifeboatignore"), b"*\n")?;
+    }
+    atomic_write(&kept, passphrase.expose().as_bytes())?;
+    let has_site = dir.join(SITE).exists();
+    let opened = unseal(&dir, &passphrase, context).and_then(|()| {
+        access::install(&dir, &manifest, &passphrase, context)?;
+        install_certificates(&manifest, context)?;
+        at_one_of(&manifest, &dir, context, |url, context| {
+            let (is_asked, is_bucket) =
+                (request.recover, Scheme::of(url).is_bucket() && context.global.as_of.is_none());
+            let request = bootstrap::Request {
+                url: Some(url.to_owned()),
+                host: request.host.clone().or_else(|| has_site.then(|| manifest.host.clone())),
+                fingerprint: Some(manifest.fingerprint.clone()).filter(|text| !text.is_empty()),
+                force: request.force,
+            };
+            let bring_back = || show(&bootstrap::bring_back(&request, Some(&kept), context)?, context);
+            if !(is_asked && is_bucket) {
+                match bring_back() {
+                    Err(failure)
+                        if is_bucket && (failure.is_hidden || failure.kind() == ErrorKind::Damage) =>
+                    {
+                        offer_recovery(failure, (url, &dir), context)?;
+                    }
+                    result => return result,
+                }
+            }
+            let choice =
+                RepositoryChoice { fingerprint: request.fingerprint.clone(), ..context.repository(None)? };
+            // What is left is worth having even if something is lost.
+            let (recovered, opened) = (recover(choice, context)?, bring_back()?);
+            Ok(if recovered == Outcome::Done { opened } else { recovered })
+        })
+    });
+    match &opened {
+        Ok(_) => context.output.note(&format!(
+            "\nThe passphrase is in {}. Delete it after `lifeboat setup`: commands need it until then.",
+            escape::path(&kept)
+        )),
+        Err(failure) if failure.kind() == ErrorKind::Key => match before {
+            Some(before) => atomic_write(&kept, &before)?,
+            None => remove_if_present(&kept)?,
+        },
+        Err(_) if has_site => context.output.note(&format!(
+            "configuration, contacts and runbooks can be read in {}",
+            escape::path(dir.join(SITE))
+        )),
+        Err(_) => {}
+    }
+    opened
+}
+
+/// Asks whether to undo what has caused `failure`. Without consent, fails with the commands that do.
+fn offer_recovery(failure: Failure, (url, dir): (&str, &Path), context: &Context) -> Result<(), Failure> {
+    if context.output.console.is_attended() && !context.output.json {
+        context.output.warn(&escape::lines(failure.message()));
+        let typed =
+            context.output.answer("Bring it back from the bucket's versions now? [y/N] ", "add --recover")?;
+        if ["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()) {
+            return Ok(());
+        }
+    }
+    let (url, file) = (escape::shell(url), escape::shell(&dir.join(PASSPHRASE).to_string_lossy()));
+    Err(failure.hint(format!(
+        "run this again with --recover, which brings it back from the bucket's versions\n\
+         to look first: `lifeboat recover --repo {url} --passphrase-file {file}`"
+    )))
+}
+
+/// Saves the certificates of the kit's buckets where every later command finds them, for those buckets alone.
+fn install_certificates(manifest: &Manifest, context: &Context) -> Result<(), Failure> {
+    let Some(dir) = context.tuning(None).certificates else { return Ok(()) };
+    for way in manifest.ways.iter().filter(|way| !way.certificates.is_empty()) {
+        if let Some(Ok(options)) = place::bucket(&way.url) {
+            create_private_dir(&dir)?;
+            atomic_write(&dir.join(options.file_name()), way.certificates.as_bytes())?;
+        }
+    }
+    Ok(())
+}
+
+/// The program's directory if it holds a kit, otherwise the default kit directory.
+fn own_dir() -> PathBuf {
+    let program = environment::own_program().ok();
+    let beside = program.and_then(|program| Some(program.parent()?.to_owned()));
+    beside.filter(|dir| dir.join(MANIFEST).exists()).unwrap_or_else(|| FOLDER.into())
+}
+
+/// The manifest of the kit in `dir`. With `--repo` it may be missing, so the printed page alone suffices.
+pub fn manifest(dir: &Path, context: &Context) -> Result<Manifest, Failure> {
+    let path = dir.join(MANIFEST);
+    let urls = context.global.repo.clone().map(|url| vec![url]);
+    if !path.exists() {
+        let urls = urls.ok_or_else(|| {
+            Failure::usage(format!("there is no kit in {}", escape::path(dir)))
+                .hint("name its directory, or the repository with --repo")
+        })?;
+        return Ok(Manifest { urls, ..Manifest::default() });
+    }
+    let manifest: Manifest = serde_json::from_slice(&read_bounded(&path, FILE_MAX_BYTES)?)
+        .map_err(|error| Failure::usage(format!("{} is damaged: {error}", escape::path(&path))))?;
+    Ok(Manifest { urls: urls.unwrap_or_else(|| manifest.urls.clone()), ..manifest })
+}
+
+/// Runs `work` against the repository's first reachable store, using the kit's passphrase.
+pub fn at_one_of<T>(
+    manifest: &Manifest,
+    dir: &Path,
+    context: &Context,
+    work: impl Fn(&str, &Context) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let mut last = Failure::usage("the kit names no repository");
+    for url in &manifest.urls {
+        let global = GlobalArgs {
+            repo: Some(url.clone()),
+            identity: Vec::new(),
+            passphrase_file: Some(dir.join(PASSPHRASE)),
+            passphrase_command: None,
+            passphrase_fd: None,
+            ..context.global.clone()
+        };
+        match work(url, &context.with(global)) {
+            Err(failure) if matches!(failure.kind(), ErrorKind::Failed | ErrorKind::NoRepository) => {
+                if manifest.urls.len() > 1 {
+                    let vacant = format!("there is no repository at {url}");
+                    context.output.warn(&escape::lines(if failure.is_vacant {
+                        &vacant
+                    } else {
+                        failure.message()
+                    }));
+                }
+                // A bucket that can be brought back is the best news.
+                last = if last.is_hidden { last } else { failure };
+            }
+            result => return result,
+        }
+    }
+    // Drop the usual advice to create a repository: it does not help someone who has lost a machine.
+    if last.is_vacant {
+        last = Failure::new(last.kind(), format!("there is no repository at {}", manifest.urls.join(", ")));
+    }
+    if last.kind() == ErrorKind::NoRepository && !last.is_hidden {
+        if manifest.urls.iter().all(|url| Scheme::of(url).is_bucket()) && context.global.as_of.is_none() {
+            return Err(
+                last.hint("the bucket shows no earlier version of it either; name a copy with --repo")
+            );
+        }
+        let mounted = manifest.ways.iter().find_map(|way| way.mounted.as_deref());
+        last =
+            last.hint(format!("mount {}, or say where it is now with --repo", mounted.unwrap_or("its disk")));
+    }
+    Err(last)
+}
+
+/// Decrypts the buckets' access keys into `~/.aws/credentials`, where AWS tools look for them.
+fn unseal(dir: &Path, passphrase: &SecretText, context: &Context) -> Result<(), Failure> {
+    let sealed = dir.join(CREDENTIALS);
+    let Some(home) = context.environment.path("HOME").filter(|_| sealed.exists()) else { return Ok(()) };
+    let opened =
+        IdentitySet::passphrase(passphrase.clone()).open_slot(&read_bounded(&sealed, FILE_MAX_BYTES)?)?;
+    let path = home.join(".aws/credentials");
+    if path.exists() {
+        context.output.note(&format!("{} already exists, and is used", escape::path(&path)));
+        return Ok(());
+    }
+    // After `key passwd`, the old passphrase opens the access key, and the new one the repository.
+    let Some(text) = opened else {
+        let failure = Failure::new(ErrorKind::Key, "this passphrase does not open the kit").hint(
+            "try again; if it was changed after the kit was made, run `lifeboat kit open` with the old one first, or set \
+             AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+        );
+        return environment::named("AWS_ACCESS_KEY_ID").map(drop).ok_or(failure);
+    };
+    create_private_dir(&home.join(".aws"))?;
+    create_private(&path, &text)?;
+    context.output.note(&format!("wrote {}", escape::path(&path)));
+    Ok(())
+}

@@ -1,0 +1,191 @@
+//! The kit's printable page: the first commands to type, then reference information for a disaster.
+
+use std::path::Path;
+
+use context::Context;
+use engine::base::secret::SecretText;
+use engine::sys::file::read_bounded;
+use engine::text::escape::shell;
+use engine::text::report::{Body, Report};
+use engine::text::{format, html};
+use qrcode::QrCode;
+use qrcode::render::svg;
+use recovery::runbook::show::{on_paper, paper};
+use recovery::runbook::{library, read};
+
+use crate::kit::key::KitKey;
+use crate::kit::{FILE_MAX_BYTES, FOLDER, Manifest, PROGRAM, programs};
+use crate::notify::people::people;
+
+/// A blank to fill in by hand.
+const BLANK: &str = "........................................";
+/// Minimum side length of a QR code, in pixels: about 5 cm on paper.
+const CODE_PIXELS: u32 = 200;
+
+/// The damage that a stolen kit can do, and how to prevent it.
+pub fn risk(key: &KitKey) -> String {
+    let learns =
+        "Whoever finds the kit learns where the backups are, and reads the configuration and contacts";
+    match (key.is_inside, key.sharing) {
+        (true, _) => {
+            "Whoever finds the archive can read every backup: it contains the key, as you chose. Keep it \
+                      in a safe."
+                .into()
+        }
+        (_, Some(sharing)) => {
+            format!(
+                "{learns}. Any {} of the {} shares open all backups: give each to a different person.",
+                sharing.needed, sharing.total
+            )
+        }
+        _ => format!("{learns}, but no backup without the passphrase: keep that elsewhere."),
+    }
+}
+
+/// True if the file at `path` is the page of a kit.
+pub fn is_at(path: &Path) -> bool {
+    let text = read_bounded(path, FILE_MAX_BYTES).unwrap_or_default();
+    String::from_utf8_lossy(&text).contains(&format!("{FOLDER}/{PROGRAM} kit open"))
+}
+
+/// True if the file at `path` is the page of a kit, but not for the repository with this `fingerprint`.
+pub fn is_of_another(path: &Path, fingerprint: &str) -> bool {
+    let text = read_bounded(path, FILE_MAX_BYTES).unwrap_or_default();
+    is_at(path) && !String::from_utf8_lossy(&text).contains(fingerprint)
+}
+
+/// The page with a sheet for each share.
+pub fn page(manifest: &Manifest, archive: &str, key: &KitKey, context: &Context) -> Report {
+    let mut report = without_shares(manifest, archive, key, context);
+    for (index, share) in key.shares.iter().enumerate() {
+        add_share(&mut report, manifest, (index + 1, share));
+    }
+    report
+}
+
+pub fn without_shares(manifest: &Manifest, archive: &str, key: &KitKey, context: &Context) -> Report {
+    let mut report = Report::new(format!("When {} is lost", manifest.host));
+    let commands = format!("tar xf {}\n{FOLDER}/{PROGRAM} kit open", shell(archive));
+    let asks = match (key.is_inside, manifest.sharing) {
+        (true, _) => "It needs nothing else".to_owned(),
+        (_, Some(sharing)) => {
+            format!("It asks for {} of the {} shares", sharing.needed, sharing.total)
+        }
+        _ => "It asks for the passphrase".to_owned(),
+    };
+    report.add(
+        "Type this first",
+        Body::Drawing {
+            html: format!("<pre class=\"big\">{}</pre>", html::escape(&commands)),
+            text: format!(
+                "As root on any Linux machine ({}), in the directory of the archive. {asks}, brings the \
+                 configuration back, and shows the command that brings the data back: type that next.",
+                std::env::consts::ARCH
+            ),
+        },
+    );
+    for other in manifest.processors.iter().skip(1) {
+        report.more(Body::Text(format!("If `uname -m` says {other}, type this after unpacking:")));
+        report.more(Body::Lines(vec![format!("cp {} {FOLDER}/{PROGRAM}", programs::path_of(other))]));
+    }
+    if context.settings().is_ok_and(|settings| settings.job.values().any(|job| job.is_whole_machine())) {
+        report.more(Body::Text(
+            "To get the whole machine back on an empty disk, start it from this kit's rescue stick, and answer its \
+             questions. Without such a stick, do the above in any rescue system, and go on with these \
+             instead. The first shows the serial number of the disk. Then restart."
+                .into(),
+        ));
+        let rescue = format!("{FOLDER}/{PROGRAM} rescue {} --to-disk SERIAL", shell(&manifest.host));
+        report.more(Body::Lines(vec!["lsblk -do NAME,SIZE,MODEL,SERIAL".into(), rescue]));
+    }
+    let mut facts: Vec<(String, String)> = Vec::new();
+    for url in &manifest.urls {
+        facts.push(("Repository".to_owned(), url.clone()));
+        facts.extend(manifest.ways.iter().filter(|way| way.url == *url).flat_map(|way| way.facts()));
+    }
+    let mut fact = |name: &str, value: &str| facts.push((name.to_owned(), value.to_owned()));
+    fact("Fingerprint", &manifest.fingerprint);
+    fact("Made", &format::utc(manifest.made));
+    fact("Key", &manifest.slot);
+    let version = env!("CARGO_PKG_VERSION");
+    fact(
+        "Program",
+        &format!("Lifeboat {version}; the archive has it for {}", manifest.processors.join(" and ")),
+    );
+    if manifest.sharing.is_none() && !key.is_inside {
+        fact("Passphrase is kept", BLANK);
+    }
+    report.add("The backups", Body::Pairs(facts));
+    if let Some(url) = manifest.urls.first() {
+        let command = format!("lifeboat kit open --repo {} --host {}", shell(url), shell(&manifest.host));
+        report.add("Without the archive, once Lifeboat is installed", Body::Lines(vec![command]));
+        report.more(Body::Text(format!(
+            "Copy the program, which is one file, from any machine that has version {version} or a later \
+             one. Or build it from its source, with Rust and a C compiler: cargo install --locked --path ."
+        )));
+    }
+    report.add("If the kit is stolen", Body::Text(risk(key)));
+    let slot = shell(&manifest.slot);
+    report.more(Body::Lines(vec![format!("lifeboat key remove {slot}"), "lifeboat key rotate".into()]));
+    add_site(&mut report, context);
+    report
+}
+
+/// Adds contacts, jobs and runbooks, if there are any.
+fn add_site(report: &mut Report, context: &Context) {
+    let people = people(context);
+    if !people.is_empty() {
+        let pairs = people.iter().map(|person| (person.name.clone(), person.how.clone()));
+        report.add("Whom to call", Body::Pairs(pairs.collect()));
+    }
+    let Ok(settings) = context.settings() else { return };
+    let row = |(name, job): (&String, &config::model::JobSettings)| {
+        let sources: Vec<String> = job.sources.iter().map(|path| path.to_string_lossy().into()).collect();
+        let databases = job.database.iter().map(|database| format!("database {}", database.name));
+        let project = job.compose.iter().map(|name| format!("project {name}"));
+        let what = sources.into_iter().chain(project).chain(databases).collect::<Vec<_>>().join(", ");
+        vec![name.clone(), what, job.schedule.clone().unwrap_or_default()]
+    };
+    if !settings.job.is_empty() {
+        let rows = settings.job.iter().map(row).collect();
+        report.add("What is backed up", Body::Rows { titles: vec!["Job", "What", "When"], rows });
+    }
+    let path = config::locate(context.global.config.as_deref(), &context.environment);
+    let dir = path.as_deref().and_then(std::path::Path::parent).map(|dir| dir.join("runbooks"));
+    let texts = dir.map(|dir| library::texts(&dir)).unwrap_or_default();
+    let runbooks = read::read_all(&texts);
+    for runbook in runbooks.values() {
+        report.append(paper::checklist(runbook, &on_paper(runbook, &runbooks), &[]));
+    }
+}
+
+fn add_share(report: &mut Report, manifest: &Manifest, (number, share): (usize, &SecretText)) {
+    let Some(sharing) = manifest.sharing else { return };
+    let (needed, total) = (sharing.needed, sharing.total);
+    // Upper case gives a smaller QR code, and the share parser accepts it too.
+    let code = QrCode::new(share.expose().to_ascii_uppercase());
+    // Inside HTML, the XML declaration must be removed.
+    let drawing = code.map(|code| {
+        let image = code.render::<svg::Color<'_>>().min_dimensions(CODE_PIXELS, CODE_PIXELS).build();
+        image.find("<svg").map(|at| image[at..].to_owned()).unwrap_or_default()
+    });
+    let (prefix, letters) = share.expose().split_at(share.expose().find('1').map_or(0, |at| at + 1));
+    let letters: Vec<char> = letters.chars().collect();
+    let groups = letters.chunks(4).map(|group| group.iter().collect::<String>());
+    let groups: Vec<String> = std::iter::once(prefix.to_owned()).chain(groups).collect();
+    let spelled: Vec<String> = groups.chunks(6).map(|line| line.join(" ")).collect();
+    report.sheet(
+        format!("Share {number} of {total} of the key to the backups of {}", manifest.host),
+        Body::Drawing {
+            // A share always fits in a QR code.
+            html: format!("{}<pre class=\"big\">{}</pre>", drawing.unwrap_or_default(), spelled.join("\n")),
+            text: format!(
+                "Any {needed} of the {total} shares open all backups; one alone opens nothing. Keep it apart \
+                 from the others. The kit asks for it: lifeboat kit open. Made {}, key {}.",
+                format::utc(manifest.made),
+                manifest.slot
+            ),
+        },
+    );
+    report.more(Body::Pairs(vec![("Given to".into(), BLANK.into())]));
+}

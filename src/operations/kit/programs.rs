@@ -1,0 +1,63 @@
+//! The programs that a kit carries for other processors than this machine's, as `lifeboat-PROCESSOR`.
+
+use std::collections::BTreeMap;
+use std::env::consts::ARCH;
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+
+use context::exit::Failure;
+use engine::base::error_kind::ErrorKind;
+use engine::sys::error::SysError;
+use engine::sys::file::read_bounded;
+use engine::text::escape;
+
+use crate::kit::{FOLDER, PROGRAM, SCHEMA};
+
+const PROGRAM_MAX_BYTES: u64 = 512 << 20;
+/// ELF's numbers of machines, with the names that `uname -m` prints.
+const PROCESSORS: [(u8, &str); 2] = [(62, "x86_64"), (183, "aarch64")];
+
+pub type Programs = BTreeMap<&'static str, Vec<u8>>;
+
+/// Where the program for `processor` lies in the archive.
+pub fn path_of(processor: &str) -> String {
+    format!("{FOLDER}/{PROGRAM}-{processor}")
+}
+
+/// The `given` programs, and those that the kit `before` has for yet other processors.
+pub fn gather(given: &[PathBuf], before: Option<&Path>) -> Result<Programs, Failure> {
+    let kept = before.map(|kit| carried(kit).map_err(|error| SysError::at("read", kit, error)));
+    let mut programs = kept.transpose()?.unwrap_or_default();
+    for path in given {
+        let program =
+            read_bounded(path, PROGRAM_MAX_BYTES).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
+        let reads_kits = || program.windows(SCHEMA.len()).any(|text| text == SCHEMA.as_bytes());
+        let Some(processor) = processor_of(&program).filter(|processor| *processor != ARCH && reads_kits())
+        else {
+            let text = format!("{} is not Lifeboat for another processor than {ARCH}", escape::path(path));
+            return Err(Failure::usage(text)
+                .hint("unpack that processor's release archive, and name its bin/lifeboat"));
+        };
+        programs.insert(processor, program);
+    }
+    Ok(programs)
+}
+
+fn carried(kit: &Path) -> io::Result<Programs> {
+    let mut programs = Programs::new();
+    for entry in tar::Archive::new(File::open(kit)?).entries_with_seek()? {
+        let (mut entry, mut program) = (entry?, Vec::new());
+        entry.by_ref().take(20).read_to_end(&mut program)?;
+        if let Some(processor) = processor_of(&program).filter(|processor| *processor != ARCH) {
+            entry.take(PROGRAM_MAX_BYTES).read_to_end(&mut program)?;
+            programs.insert(processor, program);
+        }
+    }
+    Ok(programs)
+}
+
+fn processor_of(program: &[u8]) -> Option<&'static str> {
+    let machine = program.get(18..20).filter(|_| program.starts_with(b"\x7fELF"))?;
+    PROCESSORS.iter().find(|(number, _)| machine == [*number, 0]).map(|(_, name)| *name)
+}

@@ -1,0 +1,323 @@
+//! Proves that a kit is sufficient.
+//!
+//! The program in the archive does the work, in an environment with nothing but the unpacked files. It opens
+//! the kit as a person would, and is then called again with the unpacked directory, to read a file of each
+//! job. That program may be an old one, so only its data is used, never its sentences.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use config::environment;
+use context::Context;
+use context::browsing::Opened;
+use context::choosing::{own_host, path_of};
+use context::exit::Failure;
+use context::published::CONFIGURATION;
+use context::scratch::Scratch;
+use engine::base::check::{CheckRecord, CheckResult};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::base::secret::SecretText;
+use engine::browse::error::BrowseError;
+use engine::browse::row::Row;
+use engine::browse::{cat, ls};
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::choose::series;
+use engine::repo::tree::EntryKind;
+use engine::sys::child::Ending;
+use engine::sys::command::{Input, Invocation};
+use engine::sys::error::SysError;
+use engine::sys::file::atomic_write;
+use engine::text::escape;
+use machine::model;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::kit::gaps::{self, Limit, Series};
+use crate::kit::open::{at_one_of, manifest};
+use crate::kit::{Archive, FOLDER, Manifest, Note, PASSPHRASE, PROGRAM, SITE, key, not_covered};
+
+/// Maximum output captured from the program under test.
+const OUTPUT_MAX_BYTES: usize = 16 << 20;
+
+/// The document with the schema `lifeboat.kit-test/1`.
+#[derive(Default, Serialize, Deserialize)]
+pub struct Document {
+    pub schema: String,
+    pub read: Vec<ReadFile>,
+    pub problems: Vec<String>,
+    #[serde(default)]
+    pub cannot: Vec<Limit>,
+    /// The parts of the test that could not run.
+    #[serde(default)]
+    pub not_checked: Vec<CheckRecord>,
+    /// The slot that opened the repository, and what it has; the programs of earlier releases tell neither.
+    pub slot: Option<String>,
+    pub series: Option<Vec<Series>>,
+}
+
+impl Document {
+    /// True if the test has run whole, and found no problem.
+    pub fn is_enough(&self) -> bool {
+        self.problems.is_empty() && !self.not_checked.iter().any(CheckRecord::prevents_success)
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct ReadFile {
+    /// The host and job, in human-readable form.
+    pub job: String,
+    pub file: String,
+    pub bytes: u64,
+}
+
+/// Tests `archive`, or else the last kit of this machine.
+pub fn test(
+    archive: Option<PathBuf>,
+    shares_file: Option<&Path>,
+    context: &Context,
+) -> Result<Document, Failure> {
+    let archive = archive.or_else(|| Some(Note::read(context)?.archive)).ok_or_else(|| {
+        Failure::usage("this machine has made no kit")
+            .hint("`lifeboat kit create` makes one, or name an archive")
+    })?;
+    if archive.is_dir() {
+        let manifest = manifest(&archive, context)?;
+        at_one_of(&manifest, &archive, context, |_, context| read_each(context))
+    } else {
+        in_sandbox(&archive, shares_file, context)
+    }
+}
+
+/// Opens a kit that this program has just made, in an empty environment. The kit's copy of the program is not run, because
+/// the temporary directory of a hardened machine runs none.
+pub fn opens_alone(archive: &Path, passphrase: &SecretText, context: &Context) -> Result<(), Failure> {
+    let (scratch, own) = (Scratch::create(None, "kit", context)?, environment::own_program()?);
+    let (dir, home) = (scratch.path.join(FOLDER), scratch.path.join("home"));
+    let unpack = || {
+        for entry in tar::Archive::new(File::open(archive)?).entries_with_seek()? {
+            let mut entry = entry?;
+            if entry.header().mode()? & 0o100 == 0 {
+                entry.unpack_in(&scratch.path)?;
+            }
+        }
+        fs::create_dir(&home).and_then(|()| std::os::unix::fs::symlink(&own, dir.join(PROGRAM)))
+    };
+    unpack().map_err(|error| SysError::at("unpack", archive, error))?;
+    atomic_write(&dir.join(PASSPHRASE), passphrase.expose().as_bytes())?;
+    ask::<BroughtBack>(&["kit", "open"], &dir, &dir, &home, context)
+        .map(drop)
+        .map_err(|refusal| refusal.failure)
+}
+
+fn in_sandbox(archive: &Path, shares_file: Option<&Path>, context: &Context) -> Result<Document, Failure> {
+    let scratch = Scratch::create(None, "kit", context)?;
+    let file = File::open(archive).map_err(|error| SysError::at("read", archive, error))?;
+    tar::Archive::new(file).unpack(&scratch.path).map_err(|error| SysError::at("unpack", archive, error))?;
+    let dir = scratch.path.join(FOLDER);
+    let kit = Archive::read(archive)?.map(|kit| kit.manifest).unwrap_or_default();
+    let passphrase = key::of_kit(&dir, kit.sharing, shares_file, context)?;
+    atomic_write(&dir.join(PASSPHRASE), passphrase.expose().as_bytes())?;
+    let home = scratch.path.join("home");
+    fs::create_dir(&home).map_err(|error| SysError::at("create", &home, error))?;
+    let note = Note::of(&kit, context);
+    let tried = try_out(&kit, &dir, &home, context);
+    // A mistyped passphrase says nothing about the kit.
+    if let (Some(note), Err(Refusal { is_of_key: false, .. })) = (&note, &tried)
+        && !context.interrupt_flag().is_set()
+    {
+        note.failed(context);
+    }
+    let mut document = tried.map_err(|refusal| refusal.failure)?;
+    let lacks_files = document.series.as_ref().is_some_and(|saved| saved.len() > document.read.len());
+    add_gaps(&mut document, &kit, &dir, context)?;
+    if let Some(note) = note {
+        note.opened(document.slot.as_deref(), lacks_files && !document.problems.is_empty(), context);
+        if note.is_outdated(context) {
+            let text = format!("bring back the latest configuration; renew it: {}", note.renewal(context));
+            document.cannot.push(Limit { kind: "configuration".into(), text });
+        }
+    }
+    Ok(document)
+}
+
+/// Why the kit's program has failed.
+struct Refusal {
+    failure: Failure,
+    is_of_key: bool,
+}
+
+impl From<Failure> for Refusal {
+    fn from(failure: Failure) -> Self {
+        Self { failure, is_of_key: false }
+    }
+}
+
+/// The parts of `lifeboat.bootstrap/1` that the test needs.
+#[derive(Deserialize)]
+struct BroughtBack {
+    host: Option<String>,
+    written: Vec<PathBuf>,
+}
+
+/// The same of `lifeboat.snapshots/1`.
+#[derive(Deserialize)]
+struct Listed {
+    snapshots: Vec<Series>,
+}
+
+/// Lets the kit's program open the kit and read a file of each job.
+fn try_out(kit: &Manifest, dir: &Path, home: &Path, context: &Context) -> Result<Document, Refusal> {
+    let opened: BroughtBack = ask(&["kit", "open"], dir, dir, home, context)?;
+    let mut document: Document = ask(&["kit", "test"], dir, dir, home, context)?;
+    if opened.host.is_none() {
+        document.problems.push("no configuration was published (`lifeboat config publish`)".into());
+    }
+    document.problems.extend(gaps::not_back(&dir.join(SITE), &opened.written));
+    if let (None, Some(url)) = (&document.series, kit.urls.first()) {
+        let words = ["snapshots", "--repo", url, "--passphrase-file"];
+        let listed = ask::<Listed>(&words, &dir.join(PASSPHRASE), dir, home, context);
+        document.series = listed.ok().map(|listed| listed.snapshots);
+    }
+    if document.series.is_none() {
+        let result =
+            CheckResult::not_checked("the kit's program has not listed the snapshots; renew the kit");
+        document.not_checked.push(CheckRecord::required("whether every job has a backup", result));
+    }
+    Ok(document)
+}
+
+/// Adds the jobs that the kit does not bring back, and what else it cannot do.
+fn add_gaps(document: &mut Document, kit: &Manifest, dir: &Path, context: &Context) -> Result<(), Failure> {
+    let path = dir.join(SITE).join(CONFIGURATION);
+    // Relative paths mean what they mean in this machine's configuration.
+    let place = config::locate(context.global.config.as_deref(), &context.environment);
+    let parse = |text: String| config::parse(&text, place.as_ref().unwrap_or(&path), &context.environment);
+    let packed = config::read(&path).ok().and_then(|text| parse(text).ok());
+    document.cannot = packed.as_ref().map(gaps::limits).unwrap_or_default();
+    if packed.is_none() && path.exists() {
+        let result =
+            CheckResult::not_checked("this program cannot read the kit's configuration; renew the kit");
+        document.not_checked.push(CheckRecord::required("the jobs and secrets of the kit's machine", result));
+    }
+    if let Err(failure) = context.settings() {
+        let result = CheckResult::not_checked(failure.message());
+        document.not_checked.push(CheckRecord::optional("the jobs of this machine", result));
+    }
+    // The kit knows only the jobs that existed when it was made, and this machine may be another one.
+    let own = own_host(context)?;
+    let configurations = [(kit.host.as_str(), packed.as_ref()), (own.as_str(), context.settings().ok())];
+    let (mut unsaved, mut elsewhere) = (BTreeSet::new(), BTreeSet::new());
+    for (host, settings) in configurations {
+        let Some(settings) = settings else { continue };
+        unsaved.extend(document.series.iter().flat_map(|saved| gaps::unsaved(kit, (host, settings), saved)));
+        let only = context.global.repo.as_deref().filter(|name| settings.repository.contains_key(*name));
+        let jobs = kit.jobs_elsewhere(settings).into_iter();
+        elsewhere.extend(jobs.filter(|(_, repository)| only.is_none_or(|only| only == *repository)));
+    }
+    for (host, job) in unsaved {
+        let command = format!("lifeboat backup {}", escape::shell(&job));
+        document.problems.push(format!("{host}/{job}: there is no backup yet; run `{command}`"));
+    }
+    document.problems.extend(elsewhere.into_iter().map(|(job, repository)| not_covered(job, repository)));
+    Ok(())
+}
+
+/// Runs the kit's program with `words` and `path`, an empty home directory and no other variables.
+fn ask<T: DeserializeOwned>(
+    words: &[&str],
+    path: &Path,
+    dir: &Path,
+    home: &Path,
+    context: &Context,
+) -> Result<T, Refusal> {
+    let program: PathBuf = dir.join(PROGRAM);
+    let mut invocation = Invocation::new(&program, words.iter().map(Into::into).chain([path.to_owned()]))
+        .variable("HOME", home)
+        // The role of this machine is lost with it.
+        .variable("AWS_EC2_METADATA_DISABLED", "true")
+        .variable("PATH", "/usr/bin:/bin");
+    let own = home.join(CONFIGURATION);
+    // The program would find this machine's configuration there.
+    if Path::new(config::SYSTEM_FILE).exists() && (words == ["kit", "open"] || own.exists()) {
+        invocation = invocation.variable("LIFEBOAT_CONFIG", own);
+    }
+    invocation.arguments.push("--json".into());
+    invocation.clean_environment = true;
+    invocation.environment.directory = Some(home.to_owned());
+    invocation.output_max_bytes = Some(OUTPUT_MAX_BYTES);
+    let finished = invocation.run(Input::Nothing, Some(context.interrupt()?)).map_err(Failure::from)?;
+    let document = serde_json::from_slice::<Value>(&finished.stdout).ok();
+    match document.filter(|document| document["schema"] != "lifeboat.error/1") {
+        Some(document) => serde_json::from_value(document).map_err(|error| {
+            Failure::new(ErrorKind::Failed, format!("the kit's program printed invalid output: {error}"))
+                .into()
+        }),
+        None => {
+            let command = format!("`lifeboat {}`", words.join(" "));
+            let text = format!("the kit is not enough: with nothing else, {command} {}", finished.describe());
+            let is_of_key = finished.ending == Ending::Exited(ErrorKind::Key.exit_status().into());
+            Err(Refusal { failure: Failure::new(ErrorKind::Failed, text), is_of_key })
+        }
+    }
+}
+
+/// Reads one file from the newest snapshot of each job.
+fn read_each(context: &Context) -> Result<Document, Failure> {
+    let opened = Opened::new(context, Role::Restorer, "reading files")?;
+    let mut document = Document { schema: "lifeboat.kit-test/1".into(), ..Document::default() };
+    let newest = opened.newest_of_each()?;
+    document.slot = Some(opened.reading()?.repository.repository().keyring().origin().to_owned());
+    let of = |snapshot: &Snapshot| Series { host: snapshot.host.clone(), job: snapshot.job.clone() };
+    document.series = Some(newest.iter().map(of).collect());
+    for snapshot in newest {
+        let job = series(&snapshot);
+        match read_one(&opened, &snapshot) {
+            Ok(Some((file, bytes))) => {
+                if is_state(&file) && !snapshot.sources.is_empty() {
+                    let result = CheckResult::not_checked("its newest snapshot has only the system's state");
+                    document.not_checked.push(CheckRecord::optional(format!("the files of {job}"), result));
+                }
+                document.read.push(ReadFile { job, file, bytes });
+            }
+            Ok(None) => document.problems.push(format!("{job} has no file that could be read")),
+            Err(failure) => document.problems.push(format!("{job}: {}", failure.message())),
+        }
+    }
+    opened.finish();
+    if document.read.is_empty() && document.problems.is_empty() {
+        document.problems.push("there is no backup yet".into());
+    }
+    Ok(document)
+}
+
+fn is_state(path: &str) -> bool {
+    Path::new(path).starts_with(model::DIRECTORY)
+}
+
+/// Reads the first non-empty file, of the system's state only if there is no other, and returns its path and size.
+fn read_one(opened: &Opened<'_>, snapshot: &Snapshot) -> Result<Option<(String, u64)>, Failure> {
+    let (reading, root) = (opened.reading()?, path_of(None)?);
+    let mut found: Option<Row> = None;
+    let mut see = |row: Row| {
+        let is_readable = row.kind == EntryKind::File && row.size > 0 && row.fault.is_none();
+        if !is_readable || row.path_base64.is_some() {
+            return Ok(());
+        }
+        if is_state(&found.insert(row).path) {
+            return Ok(());
+        }
+        // Abort the listing: one file is enough.
+        Err(BrowseError::Output(io::ErrorKind::Other.into()))
+    };
+    match ls::list(&reading, snapshot, &root, true, &mut see) {
+        Err(error) if found.is_none() => return Err(error.into()),
+        _ => {}
+    }
+    let Some(row) = found else { return Ok(None) };
+    cat::cat(&reading, snapshot, &path_of(Some(Path::new(&row.path)))?, &mut io::sink())?;
+    Ok(Some((row.path, row.size)))
+}

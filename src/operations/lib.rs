@@ -1,0 +1,21 @@
+//! What the commands do, one module for each. An operation takes a `Context`, and leaves arguments and layout to the
+//! command line.
+//! The modules of this crate are no interface: any release may change them.
+
+pub mod backup;
+pub mod bootstrap;
+pub mod database_server;
+pub mod drill;
+pub mod finish;
+pub mod forget;
+pub mod inventory;
+pub mod kit;
+pub mod notify;
+pub mod rescue;
+pub mod runbook;
+pub mod schedule;
+pub mod setup;
+pub mod status;
+
+#[cfg(test)]
+use testutils as _;

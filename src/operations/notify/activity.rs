@@ -1,0 +1,126 @@
+//! Activities: descriptions of what a command did, for events and records.
+
+use std::collections::BTreeMap;
+
+use config::environment;
+use context::{Context, RepositoryChoice};
+use engine::base::time::{Clock as _, Timestamp};
+use engine::sys::clock::{SystemClock, awake_and_asleep_seconds};
+use engine::sys::process;
+use monitoring::health::goals::key;
+use monitoring::health::record::{Figures, Record, Records};
+use monitoring::notify::channel::traces;
+use monitoring::notify::event::{Event, Outcome, Severity};
+
+/// An action of a command, as events describe it.
+#[derive(Clone, Debug, Default)]
+pub struct Activity {
+    /// `backup`, `check`, `restore`, `replica-sync`, …
+    pub kind: &'static str,
+    pub name: String,
+    pub job: Option<String>,
+    /// The repository, if it has a name in the configuration.
+    pub repository: Option<String>,
+    pub began: Timestamp,
+    /// The id that links a run's start and end events.
+    pub run: String,
+    pub figures: Figures,
+    /// The process's CPU time when the activity began, in seconds.
+    pub began_cpu_seconds: f64,
+    /// For how long the machine had been suspended by then.
+    pub began_asleep_seconds: i64,
+    pub details: BTreeMap<String, String>,
+    pub is_drill: bool,
+    /// Overrides `name` in the problem key, so that a quick check cannot resolve a thorough check's alert.
+    pub matter: Option<String>,
+    /// Overrides `name` in records.
+    pub recorded_as: Option<String>,
+    /// True if the problem is not tied to one host, so any host can resolve it.
+    pub is_of_any_host: bool,
+    /// Overrides the title generated from the other fields.
+    pub title: Option<String>,
+    /// Overrides how the title words the outcome.
+    pub says: Option<String>,
+    /// Details of the result beyond the exit status.
+    pub found: String,
+    /// Overrides the outcome's default severity.
+    pub severity: Option<Severity>,
+}
+
+impl Activity {
+    pub fn begin(kind: &'static str, name: &str) -> Self {
+        Self {
+            kind,
+            name: name.to_owned(),
+            began: SystemClock.now(),
+            run: monitoring::notify::channel::ping::run_id(),
+            began_cpu_seconds: process::cpu_seconds(),
+            began_asleep_seconds: awake_and_asleep_seconds().1,
+            ..Self::default()
+        }
+    }
+
+    /// Begins an activity named after a repository.
+    pub fn of_repository(kind: &'static str, choice: &RepositoryChoice) -> Self {
+        Self { repository: choice.name.clone(), ..Self::begin(kind, &choice.title()) }
+    }
+
+    pub fn key(&self, host: &str) -> String {
+        let matter = self.matter.as_ref().unwrap_or(&self.name);
+        if self.is_of_any_host { format!("{}/{matter}", self.kind) } else { key(self.kind, host, matter) }
+    }
+
+    /// The name used in records. Ad hoc backups get a trailing slash, so they cannot collide with a job name.
+    pub(super) fn record_name(&self) -> String {
+        let is_of_paths = self.kind == "backup" && self.job.is_none();
+        if is_of_paths { format!("{}/", self.name) } else { self.name.clone() }
+    }
+
+    pub fn record(&self, context: &Context) -> Option<Record> {
+        Records::open(&context.state_dir().ok()?).load(self.kind, &self.record_key())
+    }
+
+    pub(super) fn record_key(&self) -> String {
+        self.recorded_as.clone().unwrap_or_else(|| self.record_name())
+    }
+
+    pub fn fact(&mut self, name: &str, value: impl std::fmt::Display) {
+        self.details.insert(name.to_owned(), value.to_string());
+    }
+}
+
+pub(super) fn event(host: &str, activity: &Activity, outcome: Outcome, text: &str) -> Event {
+    let (kind, name) = (activity.kind, &activity.name);
+    let how = match outcome {
+        Outcome::Missed if kind == "lock-audit" => "found objects whose lock ends soon, or that have none",
+        Outcome::Missed if kind == "lock-extend" => "could not lock everything",
+        Outcome::Started => "started",
+        Outcome::Ok => "succeeded",
+        Outcome::Degraded => "succeeded, but not on all replicas",
+        Outcome::Partial => "is incomplete",
+        Outcome::Failed => "failed",
+        Outcome::Missed => "is overdue",
+        Outcome::Damage => "found damage",
+        Outcome::Notice => "has news",
+    };
+    let how = activity.says.as_deref().unwrap_or(how);
+    let what = match kind {
+        "runbook" => format!("runbook {name}"),
+        "runbook-step" => format!("runbook step {name}"),
+        _ => format!("{kind} of {name}"),
+    };
+    let title = activity.title.clone().unwrap_or_else(|| format!("{host}: {what} {how}"));
+    let mut event = Event::new(SystemClock.now(), host, kind, outcome, name, title).with_text(text);
+    event.job = activity.job.clone();
+    event.details = activity.details.clone();
+    event.details.insert("run".into(), activity.run.clone());
+    // By convention, a caller passes its trace context in this variable.
+    let parent = environment::named("TRACEPARENT").and_then(|text| text.into_string().ok());
+    let parent = parent.filter(|text| traces::parse_parent(text).is_some());
+    event.details.extend(parent.map(|parent| ("traceparent".to_owned(), parent)));
+    event.began = Some(activity.began);
+    event.is_drill = activity.is_drill;
+    event.severity = activity.severity.unwrap_or(event.severity);
+    event.key = activity.key(host);
+    event
+}

@@ -1,0 +1,99 @@
+//! Decides which failures are open problems. What somebody has typed and seen fail is none, nor is a run that will continue.
+
+use std::time::Duration;
+
+use config::environment::typed_words;
+use context::Context;
+use context::choosing::host;
+use context::exit::Failure;
+use engine::base::error_kind::ErrorKind;
+use engine::base::password;
+use engine::base::time::Timestamp;
+use engine::sys::clock::awake_and_asleep_seconds;
+use engine::sys::file::{read_json, write_json};
+use engine::sys::terminal;
+use engine::text::escape::shell;
+use monitoring::health::awake::ASLEEP_MIN_SECONDS;
+use monitoring::health::reported::{Reported, Reports};
+use monitoring::notify::event::Outcome;
+
+use crate::notify::activity::event;
+use crate::notify::{Activity, origin};
+
+const FILE: &str = "routines.json";
+const FILE_MAX_BYTES: u64 = 1 << 20;
+const ROUTINES_MAX: usize = 200;
+/// Nobody repeats a slip letter by letter after this long.
+const REPEATED_AFTER: Duration = Duration::from_secs(1800);
+
+pub(super) fn is_scheduled(context: &Context) -> bool {
+    context.environment.get("LIFEBOAT_TASK").is_some()
+}
+
+/// Whether somebody is at the terminal. A runbook calls the others all the same.
+pub fn is_seen(context: &Context, activity: &Activity) -> bool {
+    terminal::is_attended() && !is_scheduled(context) && !activity.is_of_any_host
+}
+
+/// Whether a run that has ended with the error `kind` looks mistyped. Without a terminal it may come from somebody's own
+/// cron line, so a command line that has succeeded before, or comes again later, is no slip.
+pub(super) fn is_slip(context: &Context, activity: &Activity, kind: Option<ErrorKind>) -> bool {
+    let Ok(settings) = context.settings() else { return false };
+    if is_scheduled(context)
+        || activity.job.is_some()
+        || activity.is_of_any_host
+        || settings.repository.is_empty()
+    {
+        return false;
+    }
+    let is_doubtful = match kind {
+        None | Some(ErrorKind::Usage) => true,
+        Some(kind) => {
+            activity.kind == "copy" || kind == ErrorKind::NoRepository && activity.repository.is_none()
+        }
+    };
+    let Some(file) = context.state_dir().ok().filter(|_| is_doubtful).map(|state| state.join(FILE)) else {
+        return false;
+    };
+    let (line, now) =
+        (blake3::hash(command_line().as_bytes()).to_hex()[..16].to_owned(), context.clock.now());
+    // Each command line with the time from which it counts as routine, the last used first.
+    let mut all: Vec<(String, Timestamp)> = read_json(&file, FILE_MAX_BYTES).unwrap_or_default();
+    let known = all.extract_if(.., |(other, _)| *other == line).next().map(|(_, from)| from);
+    let from = if kind.is_none() { Timestamp::default() } else { known.unwrap_or(now.plus(REPEATED_AFTER)) };
+    all.insert(0, (line, from));
+    all.truncate(ROUTINES_MAX);
+    write_json(&file, &all).is_ok() && now < from
+}
+
+/// Whether a scheduled run has failed because it was stopped, or because the machine went to sleep under it.
+pub(super) fn is_cut_off(context: &Context, activity: &Activity) -> bool {
+    let has_slept = awake_and_asleep_seconds().1 > activity.began_asleep_seconds + ASLEEP_MIN_SECONDS;
+    is_scheduled(context) && (context.interrupt_flag().is_set() || has_slept)
+}
+
+/// Enters a bad `outcome` in the list of problems, or takes it off after a good one.
+pub(super) fn enter(
+    context: &Context,
+    activity: &Activity,
+    outcome: Outcome,
+    text: &str,
+) -> Result<(), Failure> {
+    let (reports, event) = (
+        Reports::open(&context.state_dir()?, &origin(context)),
+        event(&host(context), activity, outcome, text),
+    );
+    if outcome == Outcome::Ok {
+        reports.end(&event.key)?;
+    } else if outcome.is_bad() && !event.is_one_off() {
+        let (about, repository) = (activity.name.clone(), activity.repository.clone());
+        reports.put(&Reported { event, about, repository, command: command_line() })?;
+    }
+    Ok(())
+}
+
+pub(super) fn command_line() -> String {
+    typed_words()
+        .skip(1)
+        .fold("lifeboat".into(), |line, word| format!("{line} {}", shell(&password::hidden_in(&word))))
+}

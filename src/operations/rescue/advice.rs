@@ -1,0 +1,312 @@
+//! Says what to do after a rescue: the commands that restore what is missing, by the problem of each finding.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
+
+use config::global::opening_options;
+use context::Context;
+use context::exit::Failure;
+use engine::base::ids::SnapshotId;
+use engine::base::monitor::Silent;
+use engine::base::time::Timestamp;
+use engine::browse::cat::cat;
+use engine::browse::path::SnapPath;
+use engine::browse::reading::{Reading, root_of};
+use engine::browse::walk::look_up;
+use engine::repo::read::IndexedRepository;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::repo::snapshot::choose::{SnapshotList, series};
+use engine::repo::snapshot::engine::Engine;
+use engine::repo::tree::EntryKind;
+use engine::repo::wal::base::has_window;
+use engine::repo::wal::target::exact;
+use engine::restore::options::literal_pattern;
+use engine::sys::error::show_path;
+use engine::sys::exact_path::{ExactPath, bytes_of};
+use engine::text::escape::{self, shell};
+use machine::container::record::KIND as KIND_PROJECT;
+use recovery::drill::record::Drill;
+use recovery::rescue::disks::has_machine;
+use recovery::rescue::record::{Finding, Problem, Rehearsal, Subject, Verdict};
+use recovery::rescue::used::file_of;
+use recovery::rescue::whole::name_of;
+
+use crate::database_server::how_to_start;
+
+/// Maximum number of snapshots searched for data missing from the newest.
+const SEARCHED_MAX: usize = 50;
+/// Maximum number of files named in a suggested command.
+const PATTERNS_MAX: usize = 5;
+/// Files above this size are not test-read before a snapshot is suggested for them.
+const READ_MAX_BYTES: u64 = 64 << 20;
+/// The suggested directory for the paths that an installed system keeps.
+const ASIDE: &str = "/var/tmp/not-restored";
+
+/// Adds commands for starting missing servers to the record of `job`.
+pub fn annotate(job: &mut Rehearsal, snapshot_list: &SnapshotList) {
+    let own: Vec<&Snapshot> = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).collect();
+    for dump in own.into_iter().flat_map(|one| &one.attachments) {
+        for finding in job.findings.iter_mut().filter(|finding| finding.is_about(&dump.name)) {
+            if let Some(how) =
+                how_to_start(dump.engine(), &finding.why, finding.problem == Problem::NotInstalled)
+            {
+                finding.why = format!("{}; {how}", finding.why.trim_end());
+            }
+        }
+    }
+}
+
+/// Prints commands for everything that could not be restored or compared completely.
+pub fn next(
+    drill: &Drill,
+    before: Option<Timestamp>,
+    snapshot_list: &SnapshotList,
+    context: &Context,
+    indexed: &IndexedRepository,
+) -> Result<(), Failure> {
+    // What follows `--before` is what the user wants to be rid of.
+    let at = format!(" --at {}", shell(&before.map_or("latest".into(), exact)));
+    let interrupt = context.interrupt()?;
+    let reading = Reading { repository: indexed, monitor: &Silent, interrupt, threads: 1 };
+    let mut files: BTreeMap<(String, &str), BTreeSet<String>> = BTreeMap::new();
+    let (mut servers, mut databases) = (BTreeSet::new(), BTreeSet::new());
+    for job in &drill.rehearsals {
+        for finding in job.findings.iter().filter(|finding| finding.verdict >= Verdict::Partial) {
+            let holder_of = |path: &Path| holder(snapshot_list, job, |one| has(&reading, one, path));
+            match (&finding.subject, &finding.problem) {
+                // A database exists at the destination, so nothing is missing.
+                (Subject::Other, _) | (_, Problem::Tablespaces | Problem::Taken(_)) => {}
+                (Subject::Dump(name), problem) => {
+                    databases.extend(loading(job, name, problem, &at, snapshot_list))
+                }
+                (Subject::Path(path), Problem::ServerFiles) => {
+                    let (what, place) = (shell_path(path), shell_path(&file_of(&job.target, path)));
+                    let command =
+                        |id| format!("lifeboat restore {id}:{what} --target {place} --delete --verify");
+                    servers.extend(holder_of(path).map(command));
+                }
+                (Subject::Path(path), _) if path.is_relative() => {}
+                (Subject::Path(path), _) => {
+                    // An earlier snapshot that this rescue has used for a missing disk has nothing to add.
+                    let is_used = |id: &String| {
+                        holder(snapshot_list, job, |one| one.missing_paths().contains(path)).is_some()
+                            && job.snapshots.iter().skip(1).any(|used| used.id.short() == *id)
+                    };
+                    if let Some(id) = holder_of(path).filter(|id| !is_used(id)) {
+                        files.entry((id, &job.target)).or_default().insert(include(path));
+                    }
+                }
+            }
+        }
+    }
+    let (mut commands, mut repeats) = (Vec::new(), Vec::new());
+    for ((id, target), patterns) in files {
+        let (count, patterns) = (patterns.len(), String::from_iter(patterns));
+        if count <= PATTERNS_MAX {
+            commands.push(format!("lifeboat restore {id} --target {} --verify{patterns}", shell(target)));
+        } else {
+            repeats.push(format!(
+                "run the same command again: it restores the {count} files that {target} lacks"
+            ));
+        }
+    }
+    commands.extend(servers.into_iter().chain(databases));
+    advise((commands, repeats), drill, (&at, before), snapshot_list, &reading, context);
+    Ok(())
+}
+
+/// Says what to do once a rebuilt machine has started.
+pub fn after_rebuild(
+    drill: &Drill,
+    before: Option<Timestamp>,
+    snapshot_list: &SnapshotList,
+    context: &Context,
+) {
+    let has_project = |id: SnapshotId| {
+        let mut own = snapshot_list.snapshots.iter().filter(|one| one.id == id && !has_machine(one));
+        own.any(|one| one.attachments.iter().any(|one| one.kind == KIND_PROJECT))
+    };
+    let mut text = "start the machine from its new disks. There, `lifeboat setup` gives it a key, and resumes its backups".to_owned();
+    for job in &drill.rehearsals {
+        for finding in &job.findings {
+            let (id, options) = match (&finding.problem, job.snapshots.first()) {
+                (Problem::AfterBoot { snapshot, options }, _) => (snapshot, options.as_str()),
+                (_, Some(newest)) => (&newest.id, "--replace"),
+                _ => continue,
+            };
+            let Subject::Dump(name) = &finding.subject else { continue };
+            let options = options
+                .replace("--at latest", &format!("--at {}", shell(&before.map_or("latest".into(), exact))));
+            let line = format!("\n  lifeboat database restore {} {} {options}", id.short(), shell(name));
+            text.extend((!text.contains(&line)).then_some(line));
+        }
+    }
+    for job in
+        drill.rehearsals.iter().filter(|job| job.snapshots.first().is_some_and(|own| has_project(own.id)))
+    {
+        text.push_str(&format!("\n  lifeboat rescue {} --target / --replace", shell(&job.name)));
+    }
+    if text.contains('\n') && drill.rehearsals.iter().any(|job| !job.survived.is_empty()) {
+        text.push_str(
+            "\nLeave out what is on a disk that has survived: these commands would replace its newer data.",
+        );
+    }
+    context.output.note(&text.replacen('\n', "; then restore what is missing:\n", 1));
+}
+
+/// The command that loads what `job` lacks of the dump `name`.
+fn loading(
+    job: &Rehearsal,
+    name: &str,
+    problem: &Problem,
+    at: &str,
+    snapshot_list: &SnapshotList,
+) -> Option<String> {
+    if let Problem::Absent { snapshot, databases } | Problem::Occupied { snapshot, absent: databases } =
+        problem
+        && !databases.is_empty()
+    {
+        let only: String = databases.iter().map(|database| format!(" --only {}", shell(database))).collect();
+        return Some(format!("lifeboat database restore {} {}{only}", snapshot.short(), shell(name)));
+    }
+    let has_log = |one: &&Snapshot| one.attachments.iter().any(|dump| dump.name == name && has_window(dump));
+    if let Some(one) = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).find(has_log) {
+        // After an earlier recovery, the newest base backup may lie on a timeline that was abandoned.
+        let latest = shell(&format!("latest@{}", name_of(one)));
+        return Some(format!("lifeboat database restore {latest} {}{at} --to DIR", shell(name)));
+    }
+    let id = holder(snapshot_list, job, |one| has_dump(one, name))?;
+    let own = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).flat_map(|one| &one.attachments);
+    let engine = own.filter(|dump| dump.name == name).find_map(Attachment::engine);
+    let to = match (engine, problem) {
+        (Some(engine), _) if engine.is_base_backup() => " --to DIR",
+        (Some(Engine::Command), _) => " --replace",
+        // Replacing what is there might destroy what was just restored.
+        (_, Problem::Occupied { .. } | Problem::Unconfirmed | Problem::Clash) => " --to ANOTHER-SERVER",
+        _ => "",
+    };
+    Some(format!("lifeboat database restore {id} {}{to}", shell(name)))
+}
+
+/// The option of `restore` that selects exactly `path`.
+fn include(path: &Path) -> String {
+    format!(" --include {}", shell(&literal_pattern(path)))
+}
+
+/// `path` as one word for a shell, whatever its bytes.
+fn shell_path(path: &Path) -> String {
+    match path.to_str().filter(|text| escape::text(text) == *text) {
+        Some(text) => shell(text),
+        None => format!("$'{}'", show_path(bytes_of(path)).replace('\'', "\\'")),
+    }
+}
+
+/// Prints the commands and `remarks` for `missing` data, and the commands that replace existing databases.
+fn advise(
+    (missing, remarks): (Vec<String>, Vec<String>),
+    drill: &Drill,
+    (at, before): (&str, Option<Timestamp>),
+    snapshot_list: &SnapshotList,
+    reading: &Reading<'_>,
+    context: &Context,
+) {
+    let options = opening_options(None, &context.global);
+    let tell = |what: &str, commands: Vec<String>, remarks: Vec<String>| {
+        let lines: Vec<String> = commands.into_iter().map(|line| line + &options).chain(remarks).collect();
+        if !lines.is_empty() {
+            context.output.note(&format!("{what}:\n  {}", lines.join("\n  ")));
+        }
+    };
+    tell("to restore what is missing", missing, remarks);
+    let commands =
+        drill.rehearsals.iter().flat_map(|job| replacing(job, at, snapshot_list, reading)).collect();
+    tell("to replace a database by its backup, and LOSE what it has now", commands, Vec::new());
+    let is_refused = |job: &&Rehearsal| job.findings.iter().any(|one| one.problem == Problem::ProjectHere);
+    let before = before.map(|time| format!(" --before {}", shell(&exact(time)))).unwrap_or_default();
+    let command =
+        |job: &Rehearsal| format!("lifeboat rescue {} --target /{before} --replace", shell(&job.name));
+    let commands = drill.rehearsals.iter().filter(is_refused).map(command).collect();
+    tell("to replace a project by its backup, and LOSE what it has now", commands, Vec::new());
+    let commands = drill.rehearsals.iter().filter_map(restore_elsewhere_command).collect();
+    tell(
+        "to get the paths that the system has kept, and copy your own files from them",
+        commands,
+        Vec::new(),
+    );
+}
+
+/// Whether the running system has got files or databases of a whole host, which its services may not have noticed.
+pub fn needs_restart(drill: &Drill, names: &[String]) -> bool {
+    let is_whole =
+        |job: &Rehearsal| names.is_empty() || job.snapshots.iter().any(|one| names.contains(&one.host));
+    let has_restored = |job: &Rehearsal| job.compared.files + job.compared.databases > 0;
+    let is_project = |job: &Rehearsal| job.checks.iter().any(|check| check.starts_with("project"));
+    drill
+        .rehearsals
+        .iter()
+        .any(|job| job.target == "/" && has_restored(job) && (is_whole(job) || !is_project(job)))
+}
+
+/// The command that restores what the target's system has kept into another directory.
+fn restore_elsewhere_command(job: &Rehearsal) -> Option<String> {
+    let id = job.snapshots.first().filter(|_| !job.not_restored.is_empty())?.id.short();
+    let option = |path: &ExactPath| include(path);
+    let paths: String = job.not_restored.iter().map(option).collect();
+    Some(format!(
+        "lifeboat restore {id} --target {}{paths}",
+        shell_path(&file_of(&job.target, Path::new(ASIDE)))
+    ))
+}
+
+/// Commands that replace the existing databases that blocked `job`.
+fn replacing(job: &Rehearsal, at: &str, snapshot_list: &SnapshotList, reading: &Reading<'_>) -> Vec<String> {
+    let replace = |name: &str, to: String| {
+        let id = holder(snapshot_list, job, |one| has_dump(one, name))?;
+        let mut own =
+            snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).flat_map(|one| &one.attachments);
+        let at = if own.any(|dump| dump.name == name && has_window(dump)) { at } else { "" };
+        Some(format!("lifeboat database restore {id} {}{to}{at} --replace", shell(name)))
+    };
+    let command = |finding: &Finding| match (&finding.subject, &finding.problem) {
+        (Subject::Dump(name), Problem::Occupied { .. }) => replace(name, String::new()),
+        (Subject::Dump(name), Problem::Taken(file)) => replace(name, format!(" --to {}", shell_path(file))),
+        (Subject::Path(path), Problem::Taken(_)) => {
+            let id = holder(snapshot_list, job, |one| has(reading, one, path))?;
+            Some(format!("lifeboat restore {id} --target {} --verify{}", shell(&job.target), include(path)))
+        }
+        _ => None,
+    };
+    job.findings.iter().filter_map(command).collect()
+}
+
+fn has_dump(snapshot: &Snapshot, name: &str) -> bool {
+    snapshot.attachments.iter().any(|dump| dump.name == name && dump.fault.is_none())
+}
+
+/// The newest snapshot of `job` for which `has` is true.
+fn holder(snapshot_list: &SnapshotList, job: &Rehearsal, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
+    let newest =
+        snapshot_list.snapshots.iter().find(|one| Some(one.id) == job.snapshots.first().map(|own| own.id))?;
+    let own = snapshot_list.snapshots.iter().rev().filter(|other| series(other) == series(newest));
+    own.take(SEARCHED_MAX).find(|one| has(one)).map(|one| one.id.short())
+}
+
+/// Whether the snapshot has an intact copy of `path`.
+fn has(reading: &Reading<'_>, snapshot: &Snapshot, path: &Path) -> bool {
+    let Ok((root, path)) = root_of(snapshot).and_then(|root| Ok((root, SnapPath::parse(bytes_of(path))?)))
+    else {
+        return false;
+    };
+    let Ok(entry) = look_up(reading, &root, &path) else { return false };
+    // Test-read the entry, to avoid suggesting a command that would hit the same damage.
+    entry.is_none_or(|entry| match entry.kind {
+        _ if entry.fault.is_some() => false,
+        EntryKind::Dir => reading.tree(b"", &entry.chunks).is_ok(),
+        EntryKind::File if entry.size <= READ_MAX_BYTES => {
+            cat(reading, snapshot, &path, &mut io::sink()).is_ok()
+        }
+        _ => true,
+    })
+}

@@ -1,0 +1,416 @@
+//! Services for a run: messages through the outbox, secrets, and lifeboat's own commands as processes.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use config::environment;
+use context::Context;
+use context::choosing::host;
+use context::exit::Failure;
+use engine::base::duration::spell;
+use engine::base::error_kind::chain;
+use engine::base::secret::SecretText;
+use engine::base::time::Clock as _;
+use engine::sys::clock::SystemClock;
+use engine::sys::command::Invocation;
+use engine::sys::file::absolute;
+use engine::sys::home::Home;
+use engine::text::escape::shell;
+use monitoring::notify::channel::Secrets as _;
+use monitoring::notify::entry::{Acknowledgement, Entry, State};
+use monitoring::notify::event::{Action, Event, EventId, Link, Outcome, Severity};
+use monitoring::notify::model::{Named, SecretSource};
+use monitoring::notify::route::call_order;
+use recovery::runbook::answer::leave;
+use recovery::runbook::link::{Grant, Links};
+use recovery::runbook::model::EvidenceForm;
+use recovery::runbook::record::{Answer, Ask, AskKind, OperatorAction};
+use recovery::runbook::runs::Runs;
+use recovery::runbook::services::{Delivery, Message, OpenQuestion, Services};
+use recovery::runbook::state::RunState;
+
+use crate::notify::{CliSecrets, Notifications};
+
+/// How long to try delivering a message before leaving it to other processes.
+const DELIVERY_LIMIT: Duration = Duration::from_secs(10);
+/// Polling interval for a message that another thread is sending.
+const DELIVERY_LOOK: Duration = Duration::from_millis(100);
+/// Link lifetime for questions without a time limit.
+const LINK_SECONDS: i64 = 7 * 86_400;
+/// Maximum question length in a message with links; each link takes about 350 characters.
+const QUESTION_MAX_CHARS: usize = 700;
+
+/// Names of everybody who can receive messages, if there is a configuration.
+pub fn recipients(context: &Context) -> Option<BTreeSet<String>> {
+    let notifications = Notifications::open(context).ok()?;
+    let names: BTreeSet<String> = notifications.directory.names().into_iter().map(str::to_owned).collect();
+    (!names.is_empty() || !context.settings().ok()?.repository.is_empty()).then_some(names)
+}
+
+/// A message that can also be acknowledged through its channel.
+struct Awaited {
+    event: EventId,
+    step: String,
+    who: String,
+}
+
+impl Awaited {
+    /// Passes the acknowledgement of `entry` to the run. False if there is none yet.
+    fn pass_on(&self, entry: &Entry, inbox: &std::path::Path) -> bool {
+        let Some(told) = entry.acknowledged.first() else { return false };
+        let by = if told.by.is_empty() { self.who.clone() } else { told.by.clone() };
+        let mut answer = Answer::new(&self.step, OperatorAction::Ack, &by, &told.via, told.time);
+        // Derive the id from the event, so that the acknowledgement is counted only once.
+        answer.id = format!("n{}", self.event);
+        answer.note = told.note.clone();
+        leave(inbox, &answer).is_ok()
+    }
+}
+
+pub struct CliServices {
+    notifications: Option<Notifications>,
+    secrets: CliSecrets,
+    program: PathBuf,
+    global: Vec<OsString>,
+    /// The value of `--repo`, for steps that name no repository.
+    repository: Option<String>,
+    links: Option<(Links, String)>,
+    host: String,
+    runs: Runs,
+    awaited: Mutex<Vec<Awaited>>,
+}
+
+impl CliServices {
+    /// Builds the services from the command line and the configuration.
+    pub fn open(context: &Context, runs: &Runs) -> Result<Self, Failure> {
+        let notifications = Notifications::open(context)?;
+        let program = environment::own_program()?;
+        let state = context.state_dir()?;
+        let links = match runs.served_url() {
+            Some(url) => Some((Links::open(&state)?, url)),
+            None => None,
+        };
+        Ok(Self {
+            notifications: (!notifications.directory.channels.is_empty()).then_some(notifications),
+            secrets: CliSecrets::of(context),
+            program,
+            global: global_words(context),
+            repository: context.global.repo.clone(),
+            links,
+            host: host(context),
+            runs: runs.clone(),
+            awaited: Mutex::default(),
+        })
+    }
+
+    /// Expands the groups in `names`, so that each member gets their own message and links.
+    fn expand_groups(&self, notifications: &Notifications, names: &[String]) -> Vec<String> {
+        let mut everybody = Vec::new();
+        for name in names {
+            match notifications.directory.find(name) {
+                Some(Named::Group(group)) => everybody.extend(call_order(group, SystemClock.now().seconds)),
+                _ => everybody.push(name.clone()),
+            }
+        }
+        let mut seen = BTreeSet::new();
+        everybody.retain(|name| seen.insert(name.clone()));
+        everybody
+    }
+
+    /// The links by which a person can answer.
+    fn invitations(&self, asks: &OpenQuestion, who: &str) -> Vec<Link> {
+        let Some((links, base)) = &self.links else { return Vec::new() };
+        let now = SystemClock.now().seconds;
+        let seconds = seconds_to_answer(&asks.ask)
+            .and_then(|seconds| i64::try_from(seconds).ok())
+            .unwrap_or(LINK_SECONDS);
+        // Double the time, because an escalation restarts the wait and the link must still work.
+        let expires = now.saturating_add(seconds.saturating_mul(2)).saturating_add(60);
+        grants(&asks.run, &asks.step, asks.ask.kind, &asks.ask.options, who, expires)
+            .into_iter()
+            .map(|(label, grant)| Link {
+                label,
+                url: format!("{base}/a/{}", links.token(&grant)),
+                opens: asks.ask.evidence != EvidenceForm::None && grant.deed == OperatorAction::Ack,
+            })
+            .collect()
+    }
+
+    fn send(&self, notifications: &Notifications, message: &Message, who: &str) -> Result<EventId, String> {
+        let digest = blake3::hash(format!("{}\0{who}", message.id).as_bytes()).to_hex();
+        let event_id = EventId::parse(&digest[..12]).ok_or("cannot derive an event id")?;
+        let outcome = match message.severity {
+            Severity::Info => Outcome::Notice,
+            _ => Outcome::Failed,
+        };
+        let mut event =
+            Event::new(SystemClock.now(), &self.host, "runbook", outcome, &message.id, message.title.clone());
+        event.id = event_id.clone();
+        event.severity = message.severity;
+        event.text = message.text.clone();
+        event.is_drill = message.is_drill;
+        event.details.insert("run".into(), message.run.clone());
+        if let Some(asks) = &message.asks {
+            event.links = self.invitations(asks, who);
+            if !event.links.is_empty() {
+                event.text = shortened(&event.text, &asks.run);
+            }
+            let lines = event.links.iter().map(|link| format!("\n{}: {}", link.label, link.url));
+            let lines: String = lines.collect();
+            event.text.push_str(&format!("\n{lines}"));
+            // Acknowledgeable messages already include their own instructions.
+            if asks.ask.kind != AskKind::Acknowledgement {
+                event.text.push_str(&how_to_answer(asks));
+            }
+            event.details.insert("step".into(), asks.step.clone());
+        }
+        let is_acknowledged =
+            message.asks.as_ref().is_some_and(|asks| asks.ask.kind == AskKind::Acknowledgement);
+        let action = if is_acknowledged { Action::Trigger } else { Action::Notice };
+        let notifier = notifications.notifier().map_err(|failure| failure.message().to_owned())?;
+        notifier.send(event, action, &[who.to_owned()], None).map_err(|error| chain(&error))?;
+        if let Some(asks) = message.asks.as_ref().filter(|_| is_acknowledged) {
+            let mut awaited = self.awaited.lock().unwrap_or_else(PoisonError::into_inner);
+            if !awaited.iter().any(|one| one.event == event_id) {
+                let (event, step) = (event_id.clone(), asks.step.clone());
+                let one = Awaited { event, step, who: who.to_owned() };
+                // Pass on an earlier acknowledgement now: a run resumed with `--no-wait` would miss it.
+                let entry = notifier.status(event_id.as_str());
+                if !entry.is_ok_and(|entry| one.pass_on(&entry, &self.runs.inbox(&asks.run))) {
+                    awaited.push(one);
+                }
+            }
+        }
+        Ok(event_id)
+    }
+
+    /// Delivers `event`, or waits for another thread to do so. The error says why it is still undelivered.
+    fn deliver(&self, notifications: &Notifications, event: &EventId, who: &str) -> Result<(), String> {
+        let notifier = notifications.notifier().map_err(|failure| failure.message().to_owned())?;
+        let begun = Instant::now();
+        loop {
+            let left = DELIVERY_LIMIT.saturating_sub(begun.elapsed());
+            notifier.deliver(left).map_err(|error| error.to_string())?;
+            let entry = notifier.status(event.as_str()).map_err(|error| error.to_string())?;
+            if entry.deliveries.iter().any(|one| matches!(one.state, State::Delivered | State::InDoubt)) {
+                return Ok(());
+            }
+            if left.is_zero() || entry.deliveries.iter().all(|one| one.claim.is_none()) {
+                let why = entry.deliveries.iter().find_map(|one| one.error.as_deref());
+                return Err(format!("{who} was not notified {}", why.unwrap_or("yet")));
+            }
+            thread::sleep(DELIVERY_LOOK);
+        }
+    }
+
+    /// Sends due messages; passes acknowledgements from channels to the run, and from the run to channels.
+    pub fn exchange_messages(&self, inbox: &std::path::Path, state: &RunState) -> Vec<String> {
+        let Some(notifications) = &self.notifications else { return Vec::new() };
+        let Ok(notifier) = notifications.notifier() else { return Vec::new() };
+        let troubles = match notifier.run(DELIVERY_LIMIT) {
+            Ok(delivered) => delivered.troubles,
+            Err(error) => vec![error.to_string()],
+        };
+        let mut awaited = self.awaited.lock().unwrap_or_else(PoisonError::into_inner);
+        awaited.retain(|one| {
+            let Ok(entry) = notifier.status(one.event.as_str()) else { return true };
+            if let Some(by) = answered_by(state, &one.step) {
+                let (time, via) = (SystemClock.now(), "runbook".to_owned());
+                let ack = Acknowledgement { by, time, via, note: None };
+                return notifier.acknowledge(&one.event, ack).is_err();
+            }
+            !one.pass_on(&entry, inbox)
+        });
+        troubles
+    }
+
+    /// Closes the open questions of a run that is over.
+    pub fn close(&self, run: &str) {
+        if let Some(notifications) = &self.notifications {
+            close_questions(notifications, run);
+        }
+    }
+
+    /// True if any notification channel is configured.
+    pub fn has_channels(&self) -> bool {
+        self.notifications.is_some()
+    }
+}
+
+/// Closes the open questions of a finished run, so that none of its alarms stay open.
+pub fn close_questions(notifications: &Notifications, run: &str) {
+    let Ok(notifier) = notifications.notifier() else { return };
+    let entries = notifier.outbox.list().map(|found| found.entries).unwrap_or_default();
+    let is_of_run = |entry: &&Entry| {
+        entry.is_open()
+            && entry.event.kind == "runbook"
+            && entry.event.details.get("run").is_some_and(|of| of == run)
+    };
+    for entry in entries.iter().filter(is_of_run) {
+        // If this fails, the question merely stays in the list.
+        let _ = notifier.close(&entry.event.id);
+    }
+}
+
+/// The person who last answered a finished step, if any.
+fn answered_by(state: &RunState, step: &str) -> Option<String> {
+    state.ended(step)?;
+    let answers = &state.steps.get(step)?.asked.as_ref()?.answers;
+    answers.last().map(|answer| answer.by.clone())
+}
+
+/// Shortens a question to leave room for links: chats and text messages are truncated at the end.
+fn shortened(text: &str, run: &str) -> String {
+    match text.char_indices().nth(QUESTION_MAX_CHARS) {
+        None => text.to_owned(),
+        Some((end, _)) => format!("{}… (lifeboat runbook status {run} shows the full text)", &text[..end]),
+    }
+}
+
+/// All possible answers to a question, with labels for their links.
+pub fn grants(
+    run: &str,
+    step: &str,
+    kind: AskKind,
+    options: &[(String, String)],
+    who: &str,
+    expires: i64,
+) -> Vec<(String, Grant)> {
+    let one =
+        |label: &str, deed: OperatorAction| (label.to_owned(), Links::grant(run, step, deed, who, expires));
+    match kind {
+        AskKind::Approval => {
+            vec![one("Approve", OperatorAction::Approve), one("Refuse", OperatorAction::Refuse)]
+        }
+        AskKind::Acknowledgement => vec![one("Acknowledge", OperatorAction::Ack)],
+        AskKind::Manual => {
+            vec![one("Done", OperatorAction::Ack), one("It cannot be done", OperatorAction::Fail)]
+        }
+        AskKind::Choice => options
+            .iter()
+            .map(|(value, meaning)| {
+                let (_, mut grant) = one("", OperatorAction::Choose);
+                grant.value = Some(value.clone());
+                (format!("{value} ({meaning})"), grant)
+            })
+            .collect(),
+    }
+}
+
+fn seconds_to_answer(ask: &Ask) -> Option<u64> {
+    ask.within_ms.map(|ms| (ms / 1000).max(1))
+}
+
+/// The instructions for answering, appended to a question.
+fn how_to_answer(asks: &OpenQuestion) -> String {
+    let mut text = format!(
+        "\n\nType: lifeboat runbook {}",
+        commands_for(&asks.run, &asks.step, &asks.ask).join("\nor: lifeboat runbook ")
+    );
+    if asks.ask.kind == AskKind::Approval {
+        text += &format!("\nTo refuse: lifeboat runbook approve {} {} --refuse", asks.run, asks.step);
+    }
+    if let Some(seconds) = seconds_to_answer(&asks.ask) {
+        text += &format!("\nAnswer within {}.", spell(Duration::from_secs(seconds)));
+    }
+    text
+}
+
+/// The commands that answer a question, without the program's name: one for each option of a choice.
+pub fn commands_for(run: &str, step: &str, ask: &Ask) -> Vec<String> {
+    let choose = |(value, meaning): &(String, String)| {
+        format!("ack {run} {step} --choose {}  # {}", shell(value), meaning.replace('\n', " "))
+    };
+    match (ask.kind, ask.evidence) {
+        (AskKind::Approval, _) => vec![format!("approve {run} {step}")],
+        (AskKind::Choice, _) => ask.options.iter().map(choose).collect(),
+        (_, EvidenceForm::None) => vec![format!("ack {run} {step}")],
+        (_, EvidenceForm::Text) => vec![format!("ack {run} {step} --note 'done, and looked at'")],
+        (_, EvidenceForm::File) => vec![format!("ack {run} {step} --file 'the evidence'")],
+    }
+}
+
+/// The global options that a child process needs to use the same keys, files and limits.
+fn global_words(context: &Context) -> Vec<OsString> {
+    let global = &context.global;
+    let mut words: Vec<OsString> = Vec::new();
+    let mut add = |flag: &str, value: OsString| words.extend([flag.into(), value]);
+    if let Some(config) = &global.config {
+        add("--config", absolute(config).into());
+    }
+    global.identity.iter().for_each(|identity| add("--identity", absolute(identity).into()));
+    let paths = [
+        ("--passphrase-file", &global.passphrase_file),
+        ("--cache-dir", &global.cache_dir),
+        ("--state-dir", &global.state_dir),
+    ];
+    for (flag, path) in paths {
+        if let Some(path) = path {
+            add(flag, absolute(path).into());
+        }
+    }
+    if let Some(command) = &global.passphrase_command {
+        add("--passphrase-command", command.into());
+    }
+    let limits = [
+        ("--memory-limit", global.memory_limit),
+        ("--limit-upload", global.limit_upload),
+        ("--limit-download", global.limit_download),
+        ("--connections", global.connections.map(u64::from)),
+    ];
+    for (flag, limit) in limits {
+        if let Some(limit) = limit {
+            add(flag, limit.to_string().into());
+        }
+    }
+    // A failed child's output goes into the journal, which progress and success messages would clutter.
+    words.extend(["--no-progress".into(), "--quiet".into()]);
+    words
+}
+
+impl Services for CliServices {
+    fn notify(&self, message: &Message) -> Result<Delivery, String> {
+        let Some(notifications) = &self.notifications else {
+            return Err("notifications cannot be sent: the configuration has no channels (see \
+                        lifeboat.toml(5))"
+                .into());
+        };
+        let everybody = self.expand_groups(notifications, &message.to);
+        let (mut sent, mut told, mut failures) = (Vec::new(), Vec::new(), Vec::new());
+        for who in &everybody {
+            match self.send(notifications, message, who) {
+                Ok(event) => sent.push((event, who)),
+                Err(why) => failures.push(format!("{who} was not notified: {why}")),
+            }
+        }
+        for (event, who) in sent {
+            match self.deliver(notifications, &event, who) {
+                Ok(()) => told.push(who.clone()),
+                Err(why) => failures.push(why),
+            }
+        }
+        let unreached = (!failures.is_empty()).then(|| failures.join("; "));
+        Ok(Delivery { recipients: told, unreached })
+    }
+
+    fn lifeboat(&self, arguments: &[String], repository: Option<&str>) -> Invocation {
+        let mut words: Vec<OsString> = arguments.iter().map(OsString::from).collect();
+        words.extend(self.global.iter().cloned());
+        if let Some(repository) = repository.or(self.repository.as_deref()) {
+            words.extend(["--repo".into(), OsString::from(repository)]);
+        }
+        Invocation::new(&self.program, words)
+    }
+
+    fn secret(&self, source: &SecretSource) -> Result<SecretText, String> {
+        self.secrets.read(source)
+    }
+
+    fn home(&self) -> Home {
+        self.secrets.home.clone()
+    }
+}

@@ -1,0 +1,79 @@
+//! Makes up for what the machine has missed while it was off or asleep.
+//!
+//! systemd starts a missed run by itself, but counts one that a shutdown has cut off as done. cron does neither.
+
+use std::process::{Command, Stdio};
+
+use context::Context;
+use context::exit::Failure;
+use engine::base::time::Timestamp;
+use engine::sys::error::SysError;
+use monitoring::health::awake::Awake;
+use monitoring::health::record::{Record, Records};
+use support::schedule::files::{Scheduler, Task};
+
+use crate::schedule::place::Place;
+
+/// A run that will be overdue within this time has missed its turn, even with the longest random delay.
+const JITTER_SECONDS: i64 = 90 * 60;
+
+/// The runs of this machine's tasks, and its returns.
+pub(super) struct History {
+    records: Vec<Record>,
+    pub awake: Awake,
+    now: Timestamp,
+}
+
+impl History {
+    pub fn read(context: &Context) -> Result<Self, Failure> {
+        let (state, now) = (context.state_dir()?, context.clock.now());
+        Ok(Self { records: Records::open(&state).as_of(now), awake: Awake::note(&state, now), now })
+    }
+
+    /// A drill has a record for each job, and one for its repository.
+    fn of(&self, task: &Task) -> impl Iterator<Item = &Record> {
+        let kind = match task.words[0].as_str() {
+            "forget" => "prune",
+            "replica" => "replica-sync",
+            "lock" => "lock-extend",
+            verb => verb,
+        };
+        self.records
+            .iter()
+            .filter(move |record| record.kind == kind && task.words[1..].contains(&record.name))
+    }
+
+    /// For how long `task` has been overdue by its schedule; negative if it is not.
+    pub fn lag_seconds(&self, task: &Task) -> i64 {
+        let set_up = self.records.iter().map(|record| record.known_since).min();
+        let done = self.of(task).filter_map(Record::done_at).max().or(set_up).unwrap_or(self.now);
+        self.now.seconds - done.seconds - task.calendar.overdue_hours() as i64 * 3600
+    }
+
+    /// Whether `task` is a backup that is behind, and has the time after a return to catch up.
+    pub fn is_catching_up(&self, task: &Task, context: &Context) -> bool {
+        let Some((job, state)) = task.job().zip(context.state_dir().ok()) else { return false };
+        let (lag, is_running) = (self.lag_seconds(task), Records::open(&state).is_running("backup", job));
+        lag > 0 && self.awake.excuses(self.now.seconds - lag, is_running, self.now)
+    }
+
+    /// Starts `task` in the background, if its scheduler will not make up for it.
+    pub fn make_up(&self, task: &Task, place: &Place, context: &Context) -> Result<(), Failure> {
+        let last = self.of(task).filter_map(|record| record.last.as_ref()).max_by_key(|last| last.began);
+        let is_owed = last.is_some_and(|last| last.figures.is_cut_off)
+            || place.scheduler == Scheduler::Cron && self.lag_seconds(task) > -JITTER_SECONDS;
+        if !is_owed
+            || !self.awake.has_returned_since(last.map(|last| last.began).unwrap_or_default())
+            || !matches!(place.state(task, context)?, "yes" | "outdated")
+        {
+            return Ok(());
+        }
+        if place.scheduler == Scheduler::Systemd {
+            return place.systemctl(&["start", "--no-block", &format!("lifeboat-{}.service", task.name)]);
+        }
+        let line = task.cron_command(&place.installation(task, context)?).replace("\\%", "%");
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-c", &format!("{line} &")]).stdout(Stdio::null()).stderr(Stdio::null());
+        Ok(shell.status().map(drop).map_err(|error| SysError::at("run", "/bin/sh".as_ref(), error))?)
+    }
+}

@@ -1,0 +1,207 @@
+//! The scheduled runs of a configuration: its backups, and the maintenance of its repositories.
+//!
+//! Only configured tasks run: forgetting if a job has a retention policy, checks and drills if there is an
+//! objective for them, and so on. A host whose key does not allow a task leaves it out.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use config::fleet::FleetSettings;
+use config::model::{Job, JobSettings};
+use config::repository::RepositorySettings;
+use config::retention::RetentionSettings;
+use context::Context;
+use context::choosing;
+use context::exit::Failure;
+use engine::base::duration::spell;
+use engine::store::{directory_of, place};
+use engine::sys::file::absolute;
+use machine::container::pause::script_of;
+use monitoring::health::objectives::Objectives;
+use support::schedule::calendar::{Calendar, FORGET_DAILY, FORGET_WEEKLY, within};
+use support::schedule::files::{Rights, Task, WATCH};
+use support::schedule::later::is_laptop;
+
+use crate::schedule::settled;
+use crate::status::health;
+
+/// All scheduled tasks, backups first.
+pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
+    let settings = context.settings()?;
+    let mut tasks = Vec::new();
+    let mut of_repository: BTreeMap<&str, Vec<Job<'_>>> = BTreeMap::new();
+    for (name, job) in settings.job.iter().filter(|(_, job)| job.schedule.is_some()) {
+        let repository = settings.repository_of(job).ok_or_else(|| {
+            Failure::usage(format!("job {name} is scheduled, but the configuration has no repository for it"))
+                .hint("add a table [repository.NAME] with its `url`")
+        })?;
+        of_repository.entry(repository).or_default().push((name, job));
+        let when = job.schedule.clone().unwrap_or_default();
+        let words = ["backup", name].map(str::to_owned).to_vec();
+        tasks.push(task(
+            context,
+            (format!("backup-{}", plain(name)), words),
+            repository,
+            when,
+            needs_system(job),
+        )?);
+    }
+    for name in settings.fleet.values().filter_map(|fleet| settings.repository_of_fleet(fleet)) {
+        of_repository.entry(name).or_default();
+    }
+    let (first, names) =
+        (tasks.first().map(|task| task.repository.clone()), Vec::from_iter(of_repository.keys().copied()));
+    for (name, jobs) in of_repository {
+        let repository = &settings.repository[name];
+        let fleets =
+            settings.fleet.values().filter(|fleet| settings.repository_of_fleet(fleet) == Some(name));
+        for (verb, words, when) in
+            upkeep(repository, &jobs, &fleets.collect::<Vec<_>>(), &settings.objectives)
+                .into_iter()
+                .chain(boot_drill(&jobs, context))
+        {
+            let words = words.into_iter().chain(["--repo".into(), name.to_owned()]).collect();
+            tasks.push(task(
+                context,
+                (format!("{verb}-{}", plain(name)), words),
+                name,
+                when,
+                verb.starts_with("drill"),
+            )?);
+        }
+    }
+    // Schedule `watch` too, because a task that never starts cannot report its own failure. Without a channel
+    // it still keeps the view of other hosts fresh, for monitors, and continues what a laptop's shutdown has cut off.
+    let has_others = || {
+        let knowledge = health::knowledge(context, false);
+        knowledge.is_ok_and(|knowledge| names.iter().any(|name| health::has_others(&knowledge, name)))
+    };
+    let is_portable = is_laptop() && settings.objectives.rpo.is_some();
+    let first = first.as_deref().or(names.first().copied());
+    if let Some(first) = first.filter(|_| !settings.channel.is_empty() || is_portable || has_others()) {
+        let words = ["watch", "--once"].map(str::to_owned).to_vec();
+        let mut watch = task(context, (WATCH.into(), words), first, "hourly".into(), false)?;
+        for name in names.iter().filter(|name| **name != first) {
+            let other = task(context, (WATCH.into(), Vec::new()), name, "hourly".into(), false)?;
+            match (&mut watch.rights, other.rights) {
+                (Rights::Files(own), Rights::Files(more)) => {
+                    let new: Vec<PathBuf> = more.into_iter().filter(|dir| !own.contains(dir)).collect();
+                    own.extend(new);
+                }
+                (own, _) => *own = Rights::System,
+            }
+        }
+        tasks.push(watch);
+    }
+    Ok(tasks)
+}
+
+/// A repository's maintenance tasks, each as a verb, its arguments and a schedule.
+fn upkeep(
+    repository: &RepositorySettings,
+    jobs: &[Job<'_>],
+    fleets: &[&FleetSettings],
+    general: &Objectives,
+) -> Vec<(&'static str, Vec<String>, String)> {
+    let words = |line: &str| line.split(' ').map(str::to_owned).collect::<Vec<_>>();
+    let names = |jobs: &mut dyn Iterator<Item = &Job<'_>>| jobs.map(|(name, _)| (*name).to_owned()).collect();
+    let of_fleets: Vec<Objectives> = fleets.iter().map(|fleet| fleet.objectives.or(general)).collect();
+    let least = |of: fn(&Objectives) -> Option<Duration>| {
+        jobs.iter().map(|(_, job)| &job.objectives).chain(&of_fleets).filter_map(of).min()
+    };
+    let fleet = |is_wanted: bool| Vec::from_iter(is_wanted.then(|| "--fleet".to_owned()));
+    let mut found = Vec::new();
+    if !repository.replica.is_empty() {
+        found.push(("sync", words("replica sync"), "daily 03:40".into()));
+    }
+    let is_kept = |job: &&Job<'_>| job.1.retention != RetentionSettings::default();
+    let kept: Vec<String> = names(&mut jobs.iter().filter(is_kept));
+    let keeps_fleet = fleets.iter().any(|fleet| !fleet.retention.policy().is_empty());
+    if !kept.is_empty() || keeps_fleet {
+        let mut calendars = jobs.iter().filter(is_kept).filter_map(|(_, job)| job.calendar());
+        let is_daily = calendars.any(|calendar| calendar.forgetting() == FORGET_DAILY);
+        // Other hosts may back up several times a day.
+        let when = if is_daily || keeps_fleet { FORGET_DAILY } else { FORGET_WEEKLY };
+        found.push(("forget", [words("forget --prune"), kept, fleet(keeps_fleet)].concat(), when.into()));
+    }
+    let read = least(|wanted| wanted.verified_within);
+    if let Some(every) = least(|wanted| wanted.check_every).into_iter().chain(read.map(|all| all / 2)).min() {
+        // Re-read packs after half the allowed time, so that none becomes overdue before the next check.
+        let age = read.map(|all| words(&format!("--max-age {}", spell(all / 2)))).unwrap_or_default();
+        found.push(("check", [words("check --mend"), age].concat(), within(every, 5, 10)));
+    }
+    let mut urls = repository.replica.iter().map(|replica| &replica.url).chain([&repository.url]);
+    if urls.any(|url| place::bucket_options(url).any(|(name, _)| name == "lock")) {
+        found.push(("lock", words("lock extend"), "daily 06:30".into()));
+    }
+    if let Some(every) = least(|wanted| wanted.drill_every) {
+        let others = fleet(of_fleets.iter().any(|wanted| wanted.drill_every.is_some()));
+        found.push((
+            "drill",
+            [words("drill"), names(&mut jobs.iter()), others].concat(),
+            within(every, 7, 20),
+        ));
+    }
+    found
+}
+
+/// The task that boots this host. It keeps away from the hours of the other drill, for only one runs at a time.
+fn boot_drill(jobs: &[Job<'_>], context: &Context) -> Option<(&'static str, Vec<String>, String)> {
+    let (every, host) = jobs.iter().filter_map(|(_, job)| Some((job.boot_every?, job.host.clone()))).min()?;
+    let words = vec!["drill".into(), "--boot".into(), host.unwrap_or_else(|| choosing::host(context))];
+    Some(("drill-boot", words, within(every.max(Duration::from_secs(2 * 86_400)), 21, 20)))
+}
+
+/// Whether a backup runs programs or reads more than files.
+fn needs_system(job: &JobSettings) -> bool {
+    let hooks = &job.hooks;
+    job.system == Some(true)
+        || !job.database.is_empty()
+        || job.compose.is_some()
+        || job.stream.is_some()
+        || job.freeze.is_some()
+        || job.snapshot.is_some()
+        || [&hooks.before, &hooks.after, &hooks.on_failure].iter().any(|commands| !commands.is_empty())
+}
+
+fn task(
+    context: &Context,
+    (name, words): (String, Vec<String>),
+    repository: &str,
+    when: String,
+    needs_system: bool,
+) -> Result<Task, Failure> {
+    let settings = context.settings()?;
+    let of = &settings.repository[repository];
+    // Configured programs may do anything, so they need full system rights.
+    let has_program = of.passphrase_command.is_some()
+        || settings.channel.values().any(|channel| !channel.program.is_empty());
+    let rights = if needs_system || has_program {
+        Rights::System
+    } else {
+        let urls = std::iter::once(&of.url).chain(of.replica.iter().map(|replica| &replica.url));
+        let own = [context.state_dir()?, context.cache_dir()?];
+        Rights::Files(
+            own.into_iter()
+                .chain(urls.filter_map(|url| directory_of(url)))
+                .map(|dir| settled(&dir))
+                .collect::<Vec<PathBuf>>(),
+        )
+    };
+    let calendar = Calendar::parse(&when).map_err(Failure::usage)?;
+    let task = Task { name, words, repository: repository.to_owned(), when, calendar, rights, resume: None };
+    let paused = task.job().filter(|job| settings.job.get(*job).is_some_and(|job| job.pause == Some(true)));
+    let resume =
+        paused.map(|job| context.state_dir().map(|state| script_of(&absolute(state), job))).transpose()?;
+    Ok(Task { resume, ..task })
+}
+
+/// Escapes `name` for use in both cron and systemd file names.
+pub fn plain(name: &str) -> String {
+    let spell = |byte: u8| match byte {
+        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' => char::from(byte).to_string(),
+        byte => format!("_{byte:02x}"),
+    };
+    name.bytes().map(spell).collect()
+}

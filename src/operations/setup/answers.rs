@@ -1,0 +1,431 @@
+//! Collects the user's answers from options or prompts, and generates the configuration.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use config::KEY_FILE;
+use config::model::{JobSettings, Settings};
+use config::retention::RetentionSettings;
+use config::{self, HOOK_FILE, MARK};
+use context::Context;
+use context::exit::Failure;
+use context::joining::Invitation;
+use context::secrets;
+use engine::base::role::Role;
+use engine::store::place::{self, Scheme};
+use engine::store::{check_url, directory_of};
+use engine::sys::file::absolute;
+use engine::text::escape;
+use machine::coverage::has_only_stores;
+use support::schedule::calendar::{Calendar, EXPECTED};
+use support::schedule::later::is_laptop;
+
+use crate::inventory::Inventory;
+use crate::inventory::cover::Jobs;
+use crate::setup::join::{self, Rights};
+use crate::setup::person::{Person, Recipients};
+use crate::setup::propose::{Basis, Proposal};
+use crate::setup::restic::Restic;
+use crate::setup::rules::quoted;
+use crate::setup::work::OwnKey;
+use crate::setup::{Request, bucket, rules, whole_machine};
+use crate::status::inventory::jobs;
+
+/// The answer that stands for the whole machine.
+const MACHINE: &str = "machine";
+const USUAL_SCHEDULE: &str = "daily 02:17";
+/// A week away, with both weekends.
+const LAPTOP_RPO_HOURS: u64 = 12 * 24;
+pub const NEVER: &str = "never";
+
+pub struct Answers {
+    /// The path of the configuration to write.
+    pub path: PathBuf,
+    pub url: String,
+    pub key: OwnKey,
+    pub rights: Rights,
+    /// More lines for `[repository.main]`, from the file for joining.
+    joined: String,
+    pub sources: Vec<PathBuf>,
+
+    /// More lines for the job: what it leaves out.
+    rules: String,
+    recipients: Recipients,
+    schedule: String,
+    is_laptop: bool,
+    /// The lines for retention and schedule, which every job gets.
+    upkeep: String,
+    /// The database servers and projects that are saved too.
+    pub proposal: Proposal,
+}
+
+impl Answers {
+    /// Asks for everything that is not given as an option; with --yes, uses the defaults.
+    pub fn ask(
+        request: &Request,
+        invitation: Option<&Invitation>,
+        restic: Option<&Restic>,
+        (path, inventory): (&Path, &Inventory),
+        context: &Context,
+    ) -> Result<Self, Failure> {
+        let person = Person { is_absent: request.yes, context };
+        let is_named = request.whole_machine || !request.sources.is_empty();
+        let habits = restic.map(|restic| restic.habits(is_named, context)).transpose()?.unwrap_or_default();
+        let (mut excludes, retention) =
+            (rules::checked(&request.excludes, context)?, rules::retention_line(&request.retention)?);
+        // Repeating a pattern would undo the exceptions that follow it.
+        excludes.exclude.retain(|pattern| pattern.starts_with('!') || !habits.excludes.contains(pattern));
+        excludes.exclude.splice(..0, habits.excludes);
+        let sources = match request.sources.as_slice() {
+            _ if request.whole_machine => None,
+            [] if restic.is_some() => Some(habits.sources),
+            [] => {
+                let offer = if context.environment.is_root {
+                    ": paths, or `machine` for the whole machine"
+                } else {
+                    ""
+                };
+                person.ask(None, &format!("What to back up{offer}"), &usual_sources(context), |typed| {
+                    if typed == MACHINE {
+                        return Ok(None);
+                    }
+                    let (whole, parts) = (checked(&[typed.into()], context), paths(typed));
+                    if whole.is_ok() || parts.is_empty() { whole } else { checked(&parts, context) }.map(Some)
+                })?
+            }
+            named => Some(checked(named, context)?),
+        };
+        let url = match invitation {
+            Some(invitation) => context.global.repo.clone().or(Some(invitation.url.clone())),
+            None => context.repository(None).ok().map(|choice| choice.url),
+        };
+        let question = &format!("Where to: {}", place::FORMS);
+        let usual = restic.and_then(Restic::neighbour).unwrap_or_default();
+        let url = person.ask(url.as_deref(), question, &usual, |typed| address(typed, context))?;
+        let url = bucket::with_shell_options(url);
+        let has_state = whole_machine::saves_state(sources.is_none(), inventory, context);
+        let sources =
+            sources.map_or_else(|| whole_machine::job(&url, inventory, &mut excludes, context), Ok)?;
+        if restic.is_none() {
+            whole_machine::leave_out_caches(&sources, inventory, &mut excludes);
+        }
+        let question = "Who is notified of failures: a mail address, the URL of a webhook or ping, or nobody";
+        let mut recipients = person.ask(
+            request.tell.as_deref().or(invitation.map(|_| "nobody")),
+            question,
+            "nobody",
+            Recipients::parse,
+        )?;
+        if let Recipients::Mail { server, .. } = &mut recipients {
+            let (given, question) = (request.mail_server.as_deref(), "The mail server, as HOST:PORT");
+            *server = person.ask(given, question, "localhost:25", |typed| Ok(typed.to_owned()))?;
+        }
+        if let Recipients::Hook { url, kind } = &mut recipients {
+            *kind = person.hook_type(url, request.tell_as.as_deref())?;
+        }
+        let schedule = person.ask(request.schedule.as_deref(), "When", USUAL_SCHEDULE, |typed| {
+            if typed != NEVER {
+                Calendar::parse(typed).map_err(|why| Failure::usage(format!("{why}; write {EXPECTED}")))?;
+            }
+            Ok(typed.to_owned())
+        })?;
+        let global = &context.global;
+        let variable = |name| context.environment.path(name);
+        let given = match (global.identity.first().cloned(), global.passphrase_file.clone()) {
+            (None, None) => (variable("LIFEBOAT_IDENTITY_FILE"), variable("LIFEBOAT_PASSPHRASE_FILE")),
+            options => options,
+        };
+        let key = match given {
+            _ if invitation.is_some_and(|one| one.identity().is_some()) => {
+                OwnKey::Identity(join::key_file(path))
+            }
+            (Some(file), _) => OwnKey::Identity(absolute(file)),
+            (None, Some(file)) => OwnKey::Passphrase(absolute(file)),
+            (None, None) => OwnKey::Identity(absolute(path.with_file_name(KEY_FILE))),
+        };
+        let rights = match invitation {
+            Some(invitation) => join::admitted(invitation, &url, &key, context)?,
+            None => join::rights(&url, &key, context)?,
+        };
+        let system = if has_state { "system = true\n" } else { "" };
+        let rules = format!("{system}{}exclude_covered = true\n", rules::exclude_lines(&excludes));
+        let mut upkeep = String::new();
+        if rights.role >= Role::Maintainer {
+            upkeep += &retention;
+        } else if request.retention != RetentionSettings::default() {
+            return Err(Failure::usage("a writer's key cannot forget snapshots").hint(
+                "set the retention on the machine that maintains the repository; see lifeboat-fleet(7)",
+            ));
+        }
+        let joined = invitation.map(Invitation::settings).unwrap_or_default();
+        if schedule != NEVER {
+            upkeep += &format!("schedule = {}\n", quoted(&schedule));
+        }
+        let is_laptop = request.laptop || is_laptop();
+        let (path, proposal) = (path.to_owned(), Proposal::default());
+        let mut answers = Self {
+            path,
+            url,
+            key,
+            rights,
+            joined,
+            sources,
+            rules,
+            recipients,
+            schedule,
+            is_laptop,
+            upkeep,
+            proposal,
+        };
+        let (jobs, upkeep) = (&answers.jobs(context)?, answers.upkeep.clone());
+        let (databases, declined) = (Some(Vec::new()), BTreeSet::new());
+        answers.proposal =
+            Basis { request, inventory, jobs, databases, upkeep, declined, context }.propose()?;
+        if request.point_in_time.is_some() && !answers.proposal.archives {
+            return Err(Failure::usage(
+                "--point-in-time needs a PostgreSQL server on this machine that lets us in",
+            )
+            .hint(
+                "start it, and run this as root; for one in a container, see `lifeboat man point-in-time`",
+            ));
+        }
+        Ok(answers)
+    }
+
+    /// What the new configuration saves.
+    pub fn jobs(&self, context: &Context) -> Result<Jobs, Failure> {
+        Ok(jobs(&config::parse(&self.configuration(), &self.path, &context.environment)?, context))
+    }
+
+    /// A source on the same file system as the repository, if there is one.
+    pub fn source_beside_repository(&self) -> Option<&PathBuf> {
+        source_beside(&self.url, self.sources.iter())
+    }
+
+    pub fn has_recipients(&self) -> bool {
+        !matches!(self.recipients, Recipients::Nobody)
+    }
+
+    fn rpo(&self) -> Option<String> {
+        let hours = Calendar::parse(&self.schedule).ok()?.overdue_hours();
+        Some(if self.is_laptop {
+            format!("{}d", (hours + LAPTOP_RPO_HOURS).saturating_sub(24).max(LAPTOP_RPO_HOURS) / 24)
+        } else {
+            format!("{hours}h")
+        })
+    }
+
+    /// A sentence about the schedule and its alarm.
+    pub fn rhythm(&self) -> Option<String> {
+        let check = match self.recipients {
+            Recipients::Hook { kind: "healthchecks", .. } => {
+                " Give the check that period, and a grace time of 2 hours or more."
+            }
+            _ => "",
+        };
+        let whose = if self.is_laptop { ", as suits a laptop" } else { "" };
+        Some(format!("Backups run {}, and are overdue after {}{whose}.{check}", self.schedule, self.rpo()?))
+    }
+
+    pub fn is_scheduled(&self) -> bool {
+        self.schedule != NEVER
+    }
+
+    /// The file with the webhook's URL, which is a secret and does not belong in the configuration.
+    pub fn hook(&self) -> Option<(PathBuf, String)> {
+        match &self.recipients {
+            Recipients::Hook { url, .. } => Some((self.path.with_file_name(HOOK_FILE), url.clone())),
+            _ => None,
+        }
+    }
+
+    /// The text of lifeboat.toml.
+    pub fn configuration(&self) -> String {
+        let path = |path: &PathBuf| quoted(&path.to_string_lossy());
+        let sources: Vec<String> = self.sources.iter().map(path).collect();
+        let host = self.rights.host.as_ref().map(|host| format!("[defaults]\nhost = {}\n\n", quoted(host)));
+        // Only what the key can do is configured.
+        let line = |role: Role, line: &'static str| if self.rights.role >= role { line } else { "" };
+        let mut text = format!(
+            "{MARK}; `lifeboat man lifeboat.toml` explains every key.\n\
+             {}[repository.main]\nurl = {}\n{} = {}\n{}\n[job.files]\nsources = [{}]\n{}",
+            host.unwrap_or_default(),
+            quoted(&self.url),
+            match self.key {
+                OwnKey::Identity(_) => "identity_file",
+                OwnKey::Passphrase(_) => "passphrase_file",
+            },
+            path(self.key.path()),
+            self.joined,
+            sources.join(", "),
+            self.rules.clone() + &self.upkeep,
+        );
+        let channel = match &self.recipients {
+            Recipients::Nobody => String::new(),
+            Recipients::Mail { address, server } => {
+                let is_here = ["localhost", "127."].iter().any(|here| server.starts_with(here));
+                let tls = if is_here { "tls = \"none\"\n" } else { "" };
+                let (address, server) = (quoted(address), quoted(server));
+                format!(
+                    "type = \"email\"\nserver = {server}\nfrom = {address}\n{tls}\n[contact.operator]\n\
+                     email = {address}\nchannels = [\"mail\"]\n"
+                )
+            }
+            Recipients::Hook { kind, .. } => {
+                let file =
+                    self.hook().map(|(file, _)| format!("file:{}", file.display())).unwrap_or_default();
+                let channel = format!("type = \"{kind}\"\nurl = {}\n", quoted(&file));
+                if *kind == "healthchecks" {
+                    // Only backups send heartbeats, so that a successful check cannot mask a missing backup.
+                    text.push_str("notify = { to = [\"heartbeat\"], events = [\"backup\"] }\n");
+                    format!("{channel}every = false\n\n[channel.heartbeat]\n{channel}")
+                } else {
+                    channel
+                }
+            }
+        };
+        text.push_str(&self.proposal.text);
+        let rpo = self.rpo().map(|rpo| format!("rpo = \"{rpo}\"\n")).unwrap_or_default();
+        // Only reading finds a bad sector while parity can still mend it. A bucket charges for that.
+        let reading = if Scheme::of(&self.url).is_bucket() { "" } else { "verified_within = \"90d\"\n" };
+        let every = if self.is_laptop { "check_every = \"30d\"\n" } else { "check_every = \"7d\"\n" };
+        let checks = line(Role::Maintainer, every).to_owned() + line(Role::Restorer, reading);
+        // Writing to a string cannot fail, here and below.
+        let _ =
+            write!(text, "\n[objectives]\n{rpo}{checks}{}", line(Role::Restorer, "drill_every = \"90d\"\n"));
+        if !channel.is_empty() {
+            // A contact and its channel cannot share a name.
+            let name = if matches!(self.recipients, Recipients::Mail { .. }) { "mail" } else { "operator" };
+            let _ = write!(text, "\n[[notify.rule]]\nto = [\"operator\"]\n\n[channel.{name}]\n{channel}");
+        }
+        text
+    }
+}
+
+/// One of `sources` that has data on the same file system as the repository at `url`.
+pub fn source_beside<'a>(url: &str, mut sources: impl Iterator<Item = &'a PathBuf>) -> Option<&'a PathBuf> {
+    let device = |path: &Path| path.ancestors().find_map(|path| Some(path.metadata().ok()?.dev()));
+    let stores = [directory_of(url)?];
+    let repository = device(&stores[0])?;
+    sources.find(|source| device(source) == Some(repository) && !has_only_stores(source, &stores))
+}
+
+/// The webhook's secret file and its new contents, if the file is missing and --tell gives a URL.
+pub fn replacement_hook(request: &Request, settings: &Settings) -> Option<(PathBuf, String)> {
+    let Ok(Recipients::Hook { url, .. }) = Recipients::parse(request.tell.as_ref()?) else { return None };
+    let (_, file) = settings.lost_secrets().into_iter().find(|(_, file)| file.ends_with(HOOK_FILE))?;
+    Some((file, url))
+}
+
+/// Refuses options that differ from the existing configuration at `path`, instead of ignoring them.
+pub fn refuse_changes(request: &Request, path: &Path, context: &Context) -> Result<(), Failure> {
+    let settings = context.settings()?;
+    let jobs = || settings.job.values();
+    let sources = checked(&request.sources, context)?;
+    // `LINK` and `LINK/` are equal as paths, but only the second saves what the link leads to.
+    let has_source = |source: &PathBuf| {
+        jobs()
+            .flat_map(|job| &job.sources)
+            .any(|own| own == source && (source.is_symlink() || !own.is_symlink()))
+    };
+    let has_repository = |url: &String| {
+        let is_at = |url: String| {
+            // The first run may have appended options from the shell.
+            let extends = |own: &str| own.strip_prefix(&url).is_some_and(|rest| rest.starts_with(['?', '&']));
+            settings
+                .repository
+                .values()
+                .any(|one| Path::new(&one.url) == Path::new(&url) || extends(&one.url))
+        };
+        settings.repository.contains_key(url) || address(url, context).is_ok_and(is_at)
+    };
+    let tells = |whom: &String| {
+        whom == "nobody" && settings.channel.is_empty()
+            || replacement_hook(request, settings).is_some()
+            || settings.contact.values().any(|contact| contact.email.as_ref() == Some(whom))
+            || secrets::read_file(&path.with_file_name(HOOK_FILE), "secret")
+                .is_ok_and(|url| url.expose().trim() == whom)
+    };
+    let mentions = |word: &String| config::read(path).is_ok_and(|text| text.contains(word));
+    let runs = |when: &String| when == NEVER || jobs().any(|job| job.schedule.as_ref() == Some(when));
+    let excludes = rules::checked(&request.excludes, context)?;
+    let options = [
+        ("PATH", sources.iter().all(has_source)),
+        ("--whole-machine", !request.whole_machine || jobs().any(JobSettings::is_whole_machine)),
+        ("--repo", context.global.repo.as_ref().is_none_or(has_repository)),
+        ("--tell", request.tell.as_ref().is_none_or(tells)),
+        (
+            "--exclude",
+            rules::exclude_lines(&excludes).is_empty()
+                || jobs().any(|job| rules::has_excludes(job, &excludes)),
+        ),
+        (
+            "--keep-…",
+            request.retention == RetentionSettings::default()
+                || jobs().any(|job| job.retention == request.retention),
+        ),
+        ("--tell-as", request.tell_as.as_ref().is_none_or(|kind| mentions(&quoted(kind)))),
+        ("--mail-server", request.mail_server.as_ref().is_none_or(mentions)),
+        (
+            "--point-in-time",
+            request.point_in_time.is_none()
+                || jobs().flat_map(|job| &job.database).any(|one| one.point_in_time.is_some()),
+        ),
+        (
+            "--laptop",
+            !request.laptop
+                || settings.objectives.rpo.is_none_or(|rpo| rpo.as_secs() >= LAPTOP_RPO_HOURS * 3600),
+        ),
+        ("--schedule", request.schedule.as_ref().is_none_or(runs)),
+    ];
+    let Some((option, _)) = options.iter().find(|(_, is_same)| !is_same) else { return Ok(()) };
+    let hook = path.with_file_name(HOOK_FILE);
+    let path = if *option == "--tell" && hook.exists() { &hook } else { path };
+    Err(Failure::usage(format!("{} already exists, and is not changed", escape::path(path)))
+        .hint(format!("{option} differs from that file: edit the file, or leave out {option}")))
+}
+
+/// Splits a line at spaces, except between quotes and after a backslash.
+fn paths(line: &str) -> Vec<PathBuf> {
+    let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
+    let mut letters = line.chars();
+    while let Some(letter) = letters.next() {
+        match (letter, quote) {
+            ('\\', None) => word.extend(letters.next()),
+            ('"' | '\'', None) => quote = Some(letter),
+            (' ' | '\t', None) => words.push(std::mem::take(&mut word)),
+            _ if quote == Some(letter) => quote = None,
+            _ => word.push(letter),
+        }
+    }
+    words.into_iter().chain([word]).filter(|word| !word.is_empty()).map(PathBuf::from).collect()
+}
+
+/// Normalises a repository URL, making a directory path absolute.
+fn address(typed: &str, context: &Context) -> Result<String, Failure> {
+    if typed.is_empty() {
+        return Err(Failure::usage("a place to back up to is needed").hint("name it with --repo"));
+    }
+    let url = context.address(typed);
+    Ok(check_url(&url)?.map_or(url, |directory| absolute(directory).to_string_lossy().into_owned()))
+}
+
+fn usual_sources(context: &Context) -> String {
+    let home = context.environment.path("HOME").map(|home| home.to_string_lossy().into_owned());
+    if context.environment.is_root { MACHINE.into() } else { home.unwrap_or_default() }
+}
+
+/// The sources as absolute paths; each must exist.
+fn checked(sources: &[PathBuf], context: &Context) -> Result<Vec<PathBuf>, Failure> {
+    let home = context.environment.home();
+    let whole = |path: &PathBuf| {
+        let path = home.typed(path);
+        match path.symlink_metadata() {
+            Ok(_) => Ok(absolute(path)),
+            Err(error) => Err(Failure::usage(format!("cannot back up {}: {error}", escape::path(&path)))),
+        }
+    };
+    sources.iter().map(whole).collect()
+}

@@ -1,0 +1,146 @@
+//! Gives a machine a key of its own for a repository that exists, as after a recovery.
+//!
+//! The key file is written only after the repository has accepted the key, so an interrupted step is redone
+//! on the next run.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use config::KEY_FILE;
+use config::global::GlobalArgs;
+use config::model::Settings;
+use config::repository::RepositorySettings;
+use context::Context;
+use context::choosing::own_host;
+use context::exit::Failure;
+use context::new_keys::{read_recipients, slot_label};
+use context::opening;
+use context::secrets::PassphraseSource;
+use engine::base::role::Role;
+use engine::base::saved;
+use engine::base::secret::SecretText;
+use engine::crypto::x25519::Identity;
+use engine::repo::keys::certificate::ANY_HOST;
+use engine::repo::keys::slots::{NewSlot, create_slot};
+use engine::sys::file::{atomic_write, create_private, create_private_dir, read_bounded};
+use engine::text::escape;
+use recovery::runbook::library;
+
+use crate::bootstrap::destination;
+use crate::kit;
+use crate::setup::rules::quoted;
+use crate::setup::work::{OwnKey, Step, Work};
+
+pub(super) const IDENTITY_MAX_BYTES: u64 = 1 << 20;
+
+/// The repositories that jobs are backed up to.
+pub fn in_use(settings: &Settings) -> impl Iterator<Item = (&String, &RepositorySettings)> {
+    settings.repository.iter().filter(move |(name, _)| {
+        settings.job.values().any(|job| settings.repository_of(job) == Some(name.as_str()))
+    })
+}
+
+/// A step for each lost key, skipping the `new` repositories, which do not exist yet.
+pub fn missing(new: &[&String], context: &Context) -> Result<Vec<Step>, Failure> {
+    let mut lost: BTreeMap<OwnKey, Vec<String>> = BTreeMap::new();
+    for (name, repository) in in_use(context.settings()?) {
+        let needs_kit = kit::is_only_key(repository);
+        if new.contains(&name) || !(needs_kit || repository.has_lost_keys()) {
+            continue;
+        }
+        let key = match (repository.identity_file.first(), &repository.passphrase_file) {
+            (Some(file), _) => OwnKey::Identity(file.clone()),
+            (None, Some(file)) if !needs_kit => OwnKey::Passphrase(file.clone()),
+            (None, _) => OwnKey::Identity(destination(context)?.with_file_name(KEY_FILE)),
+        };
+        lost.entry(key).or_default().push(name.clone());
+    }
+    let step = |(key, names): (OwnKey, Vec<String>)| {
+        let action = match key {
+            OwnKey::Identity(_) => "make a new key with all rights for",
+            OwnKey::Passphrase(_) => "keep the passphrase of",
+        };
+        let what = format!("{action} {} in {}", names.join(", "), escape::path(key.path()));
+        Step { what, work: Work::NewKey(key, names) }
+    };
+    Ok(lost.into_iter().map(step).collect())
+}
+
+/// Opens the repositories `names` with any available key, and sets up `key` to open them from now on.
+pub fn replace(key: &OwnKey, names: &[String], context: &Context) -> Result<(), Failure> {
+    let of = |name: &String| {
+        let global = GlobalArgs { repo: Some(name.clone()), ..context.global.clone() };
+        context.with(global)
+    };
+    let path = key.path();
+    path.parent().map_or(Ok(()), create_private_dir)?;
+    if let OwnKey::Passphrase(_) = key {
+        let mut choice = of(&names[0]).repository(None)?;
+        let source = choice.passphrase.clone().unwrap_or(PassphraseSource::Terminal);
+        let passphrase = opening::read_passphrase(&source, &choice)?;
+        choice.identity_files.clear();
+        choice.passphrase = Some(PassphraseSource::Text(passphrase.clone()));
+        opening::chosen(context, &choice, Role::Writer)?;
+        return Ok(create_private(path, passphrase.expose().as_bytes())?);
+    }
+    let open = |name: &String| opening::changing(&of(name), None, Role::Restorer, "adding a key slot");
+    let repositories = names.iter().map(open).collect::<Result<Vec<_>, Failure>>()?;
+    let identity = (!path.exists()).then(Identity::generate);
+    let public =
+        identity.as_ref().map_or_else(|| recipient(path), |new| Ok(new.to_recipient().to_string()))?;
+    let label = slot_label(None, &own_host(context)?)?;
+    let slot = NewSlot {
+        role: Role::Restorer,
+        label: &label,
+        host: ANY_HOST,
+        group: None,
+        created: context.clock.now(),
+    };
+    for recipient in read_recipients(&[public])? {
+        for one in &repositories {
+            let name = create_slot(one.client(), one.keyring(), &recipient, &slot, &opening::prompts())?;
+            context.output.note(&format!("\nadded the key {name}"));
+        }
+    }
+    if let Some(identity) = identity {
+        create_private(path, identity.to_secret_text().expose().as_bytes())?;
+    }
+    let settings = context.settings()?;
+    for repository in names.iter().filter_map(|name| settings.repository.get(name)) {
+        context
+            .output
+            .note("The lost key is still valid: see `lifeboat key list`, and `lifeboat key remove`.");
+        leave_kit(repository, path, context)?;
+    }
+    Ok(())
+}
+
+/// Removes the `passphrase_file` that `kit open` added, so that the configuration uses `identity`.
+fn leave_kit(repository: &RepositorySettings, identity: &Path, context: &Context) -> Result<(), Failure> {
+    let Some(file) = repository.passphrase_file.as_ref().filter(|file| kit::is_unpacked(file)) else {
+        return Ok(());
+    };
+    let path = destination(context)?;
+    let text = library::load(&path)?;
+    let old = format!("passphrase_file = {}", quoted(&file.to_string_lossy()));
+    let new = format!("identity_file = {}", quoted(&identity.to_string_lossy()));
+    let text = if !repository.identity_file.is_empty() {
+        text.replacen(&format!("\n{old}\n"), "\n", 1)
+    } else if text.contains(&old) {
+        text.replacen(&old, &new, 1)
+    } else {
+        return Err(Failure::usage("the configuration refers to the passphrase file in the kit")
+            .hint(format!("replace its passphrase_file with {new}")));
+    };
+    atomic_write(&path, text.as_bytes())?;
+    context.output.note(&format!("{} is no longer needed: delete it.", escape::path(file)));
+    Ok(())
+}
+
+/// The public key of the identity in `path`; for an SSH key, the path of its `.pub` file.
+pub fn recipient(path: &Path) -> Result<String, Failure> {
+    let text = SecretText::new(saved::text(&read_bounded(path, IDENTITY_MAX_BYTES)?).unwrap_or_default());
+    let text = SecretText::new(saved::entries(text.expose()).next().unwrap_or_default().1.to_owned());
+    let beside = || format!("{}.pub", path.display());
+    Ok(Identity::parse(&text).map_or_else(|_| beside(), |identity| identity.to_recipient().to_string()))
+}

@@ -1,0 +1,294 @@
+//! Proposes jobs for the projects and database servers of the inventory, and shows what is covered then.
+//!
+//! Without questions, only what lies in the sources is proposed: somebody who names a folder does not expect a project
+//! elsewhere to be paused. The rest is shown as not covered.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+use config::excludes::ExcludeArgs;
+use context::Context;
+use context::exit::Failure;
+use database::running::Running;
+use database::sqlite::busy;
+use engine::repo::tree::live_servers::Family;
+use engine::restore::options::literal_pattern;
+use engine::text::format;
+use engine::text::table::Table;
+use machine::container::record::Record;
+use machine::model::storage::mounts::{Keeping, Mount};
+
+use crate::inventory::cover::{Cover, Jobs, project_of};
+use crate::inventory::{Holder, Inventory};
+use crate::setup::rules::quoted;
+use crate::setup::{Request, rules};
+
+/// The job that saves the sources.
+pub const FILES: &str = "files";
+/// From this size on, loading a dump takes minutes.
+const LARGE_CLUSTER_BYTES: u64 = 10 << 30;
+const USUAL_WINDOW: &str = "14d";
+
+/// Tables that follow those of a configuration.
+#[derive(Default)]
+pub struct Proposal {
+    pub text: String,
+    /// The jobs that it adds, or adds to.
+    pub jobs: BTreeSet<String>,
+    /// Whether a server gets `point_in_time`.
+    pub archives: bool,
+}
+
+/// What a proposal starts from.
+pub struct Basis<'a> {
+    pub request: &'a Request,
+    pub inventory: &'a Inventory,
+    /// The jobs that there are.
+    pub jobs: &'a Jobs,
+    /// The names of the databases that the job `FILES` has; `None` if there is no such job.
+    pub databases: Option<Vec<String>>,
+    /// The lines for retention and schedule that each new job gets.
+    pub upkeep: String,
+    /// The titles of what an earlier `setup` has left uncovered.
+    pub declined: BTreeSet<String>,
+    pub context: &'a Context,
+}
+
+impl Basis<'_> {
+    pub fn propose(&self) -> Result<Proposal, Failure> {
+        let judged = self.jobs.judge(self.inventory);
+        let open = || {
+            judged.iter().filter(|(_, cover)| matches!(cover, Cover::Missing(_))).map(|(holder, _)| *holder)
+        };
+        let (mut proposal, mut paused) = (Proposal::default(), Vec::new());
+        let mut projects = String::new();
+        for holder in open() {
+            let Holder::Project(record) = holder else { continue };
+            if self.can_save(record)
+                && self.wants(
+                    holder,
+                    &format!("Back up the {}, and pause it for a moment each time", holder.title()),
+                )?
+            {
+                let name = self.name_for(record, &proposal);
+                projects.push_str(&self.project(&name, record)?);
+                proposal.jobs.insert(name);
+                paused.push(&record.name);
+            }
+        }
+        let mut names = self.databases.clone().unwrap_or_default();
+        for holder in open().filter(|_| self.databases.is_some()) {
+            let Holder::Server(running) = holder else { continue };
+            if project_of(running, self.inventory).is_some_and(|record| paused.contains(&&record.name)) {
+                continue;
+            }
+            let Some(running) = self.to_dump(holder, running)? else { continue };
+            let window = self.window_for(holder, &running)?;
+            proposal.text.push_str(&database(FILES, &running, window, &mut names));
+            proposal.archives |= window.is_some();
+            proposal.jobs.insert(FILES.into());
+        }
+        for path in self.busy_files() {
+            let (name, path) = (quoted(&free_name("sqlite", &mut names)), quoted(&path.to_string_lossy()));
+            proposal.text +=
+                &format!("\n[[job.{FILES}.database]]\nname = {name}\nengine = \"sqlite\"\npath = {path}\n");
+            proposal.jobs.insert(FILES.into());
+        }
+        proposal.text.push_str(&projects);
+        Ok(proposal)
+    }
+
+    /// The SQLite files in the sources that need a dump, and can get one. Only root can drill it.
+    fn busy_files(&self) -> BTreeSet<PathBuf> {
+        let is_open = |path: &Path| {
+            let mut dumped =
+                self.jobs.jobs.iter().flat_map(|job| &job.dumps).filter_map(|dump| dump.path.as_ref());
+            self.context.environment.is_root
+                && self.jobs.of_path(path, self.inventory) == Cover::Saved(FILES.into())
+                && !dumped.any(|dumped| dumped.canonicalize().is_ok_and(|dumped| dumped == path))
+        };
+        let mut files = busy::files(is_open);
+        files.retain(|path| {
+            let Err(why) = busy::expect_readable(path) else { return true };
+            self.context
+                .output
+                .warning(&format!("the database {} is in use, and is not dumped: {why}", path.display()));
+            false
+        });
+        files
+    }
+
+    fn lies_in_sources(&self, holder: &Holder) -> bool {
+        let mut sources = self.jobs.jobs.iter().flat_map(|job| &job.files.sources);
+        sources.any(|source| {
+            source.parent().is_none() || holder.place().is_some_and(|place| place.starts_with(source))
+        })
+    }
+
+    fn wants(&self, holder: &Holder, question: &str) -> Result<bool, Failure> {
+        if self.request.yes {
+            return Ok(self.lies_in_sources(holder) && !self.declined.contains(&holder.title()));
+        }
+        let typed = self.context.output.answer(&format!("{question}? [Y/n] "), "--yes answers this")?;
+        Ok(!["n", "no"].contains(&typed.to_ascii_lowercase().as_str()))
+    }
+
+    /// A project that does not run may have been given up, and a rescue would start it.
+    fn can_save(&self, record: &Record) -> bool {
+        let is_readable = |path: &PathBuf| !path.is_dir() && path.exists() || path.read_dir().is_ok();
+        !record.is_stopped() && (self.context.environment.is_root || record.paths.iter().all(is_readable))
+    }
+
+    fn name_for(&self, record: &Record, proposal: &Proposal) -> String {
+        let is_taken = |name: &String| {
+            proposal.jobs.contains(name) || self.jobs.jobs.iter().any(|job| job.name == *name)
+        };
+        let plain = record.name.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-");
+        let mut names = [plain.clone()].into_iter().chain((2..).map(|number| format!("{plain}-{number}")));
+        names.find(|name| !is_taken(name)).unwrap_or(plain)
+    }
+
+    /// The job `name` for the project `record`, with a dump of each of its SQL servers that lets us in.
+    fn project(&self, name: &str, record: &Record) -> Result<String, Failure> {
+        let mut excludes = ExcludeArgs {
+            exclude_caches: true,
+            one_file_system: false,
+            ..rules::checked(&self.request.excludes, self.context)?
+        };
+        // A share has backups of its own, and may be far larger than this machine.
+        let is_remote = |path: &&PathBuf| {
+            let mounts = self.inventory.storage.mounts.iter().filter(|mount| path.starts_with(&mount.target));
+            mounts.max_by_key(|mount| mount.target.len()).map(Mount::keeping) == Some(Keeping::Remote)
+        };
+        let own = record.own_data();
+        let shared =
+            record.paths.iter().filter(|path| !own.contains(path) && record.directory.as_ref() != Some(path));
+        for path in shared.filter(is_remote) {
+            self.context
+                .output
+                .warning(&format!("{name} leaves out {}, which is on a share", path.display()));
+            excludes.exclude.push(literal_pattern(path));
+        }
+        let rules = rules::exclude_lines(&excludes);
+        let mut text = format!(
+            "\n[job.{name}]\ncompose = {}\npause = true\n{rules}exclude_covered = true\n{}",
+            quoted(&record.name),
+            self.upkeep
+        );
+        let mut names = Vec::new();
+        for holder in &self.inventory.holders {
+            let Holder::Server(running) = holder else { continue };
+            let is_own = project_of(running, self.inventory).is_some_and(|own| own.name == record.name);
+            // The files have the others, unless the container has no volume for them.
+            if is_own && (Family::of_engine(running.engine).is_some() || running.directory.is_none()) {
+                text.extend(reached(running).map(|running| database(name, &running, None, &mut names)));
+            }
+        }
+        Ok(text)
+    }
+
+    /// The `point_in_time` of `running`, if it is to have one. That takes a restart, so `--yes` does not choose it.
+    fn window_for(&self, holder: &Holder, running: &Running) -> Result<Option<&str>, Failure> {
+        if !has_log(running) || running.server.container.is_some() {
+            return Ok(None);
+        }
+        let bytes = running.directory.as_deref().map_or(0, cluster_bytes);
+        if self.request.point_in_time.is_some() || bytes < LARGE_CLUSTER_BYTES {
+            return Ok(self.request.point_in_time.as_deref());
+        }
+        let why =
+            format!("{} holds {}, which is slow to dump and to load", holder.title(), format::size(bytes));
+        let how = "its files and its WAL instead, for recovery to any point in time";
+        if self.request.yes {
+            self.context.output.note(&format!(
+                "{why}; `--point-in-time {USUAL_WINDOW}` saves {how}: see `lifeboat man point-in-time`"
+            ));
+            return Ok(None);
+        }
+        let typed = self
+            .context
+            .output
+            .answer(&format!("{why}. Save {how}? That restarts it once. [y/N] "), "--yes answers this")?;
+        Ok(["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()).then_some(USUAL_WINDOW))
+    }
+
+    /// `running` with a user whom it lets in, if it is to be dumped.
+    fn to_dump(&self, holder: &Holder, running: &Running) -> Result<Option<Running>, Failure> {
+        let (what, output) = (format!("the database server {}", holder.title()), &self.context.output);
+        let Some(running) = reached(running) else {
+            output.warning(&format!(
+                "{what} does not answer without a password, so it is not dumped; add it by hand: `lifeboat man databases`"
+            ));
+            return Ok(None);
+        };
+        let is_asked =
+            self.request.dump_databases || self.request.point_in_time.is_some() && has_log(&running);
+        if is_asked || self.wants(holder, &format!("Dump {what} with each backup"))? {
+            return Ok(Some(running));
+        }
+        if self.request.yes {
+            output.warning(&format!("{what} is not dumped; --dump-databases adds it"));
+        }
+        Ok(None)
+    }
+}
+
+/// Whether `running` can be recovered to a point in time.
+fn has_log(running: &Running) -> bool {
+    Family::of_engine(running.engine) == Some(Family::Postgres)
+}
+
+/// The size of the tables and indexes of the cluster in `data`.
+fn cluster_bytes(data: &Path) -> u64 {
+    let below = |dir: PathBuf| dir.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+    let spaces = below(data.join("pg_tblspc")).flat_map(below).chain([data.join("base")]);
+    spaces.flat_map(below).flat_map(below).filter_map(|file| Some(file.metadata().ok()?.len())).sum()
+}
+
+fn reached(running: &Running) -> Option<Running> {
+    let mut running = running.clone();
+    running.find_user().then_some(running)
+}
+
+/// A name for a database of `engine` that is none of `names`. It is added to them.
+fn free_name(engine: &str, names: &mut Vec<String>) -> String {
+    let mut free = [engine.to_owned()].into_iter().chain((2..).map(|number| format!("{engine}-{number}")));
+    let name = free.find(|name| !names.contains(name)).unwrap_or_default();
+    names.push(name.clone());
+    name
+}
+
+/// The table of `job`, which has the databases `names`, for the server `running`.
+fn database(job: &str, running: &Running, point_in_time: Option<&str>, names: &mut Vec<String>) -> String {
+    let (server, engine) = (&running.server, running.engine.name());
+    let name = free_name(engine, names);
+    let path = |path: &Path| quoted(&path.to_string_lossy());
+    let keys = [
+        ("name", Some(quoted(&name))),
+        ("engine", Some(quoted(engine))),
+        ("container", server.container.as_ref().map(|found| quoted(&found.inside.name))),
+        ("host", server.host.as_deref().map(quoted)),
+        ("socket", server.socket.as_deref().map(path)),
+        ("port", server.port.map(|port| port.to_string())),
+        ("user", server.user.as_deref().map(quoted)),
+        ("run_as", server.run_as.as_ref().map(|(name, _)| quoted(name))),
+        ("bin_dir", server.bin_dir.as_deref().map(path)),
+        ("point_in_time", point_in_time.map(quoted)),
+    ];
+    let mut text = format!("\n[[job.{job}.database]]\n");
+    for (key, value) in keys.into_iter().filter_map(|(key, value)| Some((key, value?))) {
+        // Writing to a string cannot fail.
+        let _ = writeln!(text, "{key} = {value}");
+    }
+    text
+}
+
+/// One row for each holder of `inventory`; empty if there is none.
+pub fn table(jobs: &Jobs, inventory: &Inventory, context: &Context) -> String {
+    let (mut table, judged) = (Table::of("HOLDS DATA  WHAT  BACKUP"), jobs.judge(inventory));
+    for (holder, cover) in &judged {
+        table.row([holder.title(), holder.detail(), cover.words()]);
+    }
+    if judged.is_empty() { String::new() } else { table.render(None, context.output.style) }
+}

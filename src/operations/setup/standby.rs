@@ -1,0 +1,79 @@
+//! Gives a new standby a `restore_command`, so that it catches up from the repository when its primary has moved on.
+
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::path::Path;
+
+use config::environment;
+use context::Context;
+use context::exit::Failure;
+use database::cluster::archiver::{ADDRESSES, KEY};
+use database::cluster::configuration;
+use database::manifest::layout::Layout;
+use engine::base::error_kind::ErrorKind;
+use engine::repo::open::Repository;
+use engine::sys::command::{Input, Invocation};
+use engine::sys::error::SysError;
+use engine::sys::owner::Owner;
+use engine::sys::process;
+use engine::text::escape;
+
+use crate::setup::archiver;
+
+/// It holds a restorer's key, so it has a name that the base backups of every program leave out.
+const DIRECTORY: &str = "pgsql_tmp.lifeboat-standby";
+/// A standby that gets no file turns to its primary. At any other status than 1 it would shut down.
+const ON_FAILURE: &str = "|| exit 1";
+
+/// Writes the files into the data directory `data`, and tries them under its account. Returns what to tell the user.
+pub fn install(data: &Path, repository: &Repository, context: &Context) -> Result<String, Failure> {
+    let failed = |error| SysError::at("write to", data, error);
+    let (choice, dir) = (context.repository(None)?, data.join(DIRECTORY));
+    let owner = data.metadata().map(|stat| Owner { uid: stat.uid(), gid: stat.gid() }).map_err(failed)?;
+    let (credentials, key) =
+        (archiver::credentials(repository, &choice)?, repository.keyring().contents().encode());
+    let fetch = format!("{} wal fetch", archiver::call(&environment::own_program()?)?);
+    let script = archiver::script("database restore --standby", &fetch, !credentials.is_empty(), context);
+    let addresses = archiver::configuration(&choice, &Layout::default());
+    let files = [
+        (KEY, &key[..]),
+        ("credentials", credentials.as_bytes()),
+        (ADDRESSES, addresses.as_bytes()),
+        ("fetch", script.as_bytes()),
+    ];
+    let write = || {
+        DirBuilder::new().mode(0o700).create(&dir)?;
+        files.iter().try_for_each(|(name, contents)| append(&dir.join(name), contents))
+    };
+    let setting = configuration::line("restore_command", &format!("sh {DIRECTORY}/fetch %f %p {ON_FAILURE}"))
+        + &configuration::line("recovery_end_command", &format!("rm -rf {DIRECTORY}"));
+    let installed =
+        owner.act(write).map_err(|error| failed(error).into()).and_then(|()| try_as(owner, data, context));
+    if installed.is_err() {
+        let _ = owner.act(|| fs::remove_dir_all(&dir));
+    }
+    installed?;
+    owner.act(|| append(&data.join("postgresql.auto.conf"), setting.as_bytes())).map_err(failed)?;
+    Ok(format!(
+        "its restore_command fetches WAL from the repository. Until it is promoted, the server's account therefore has a key that \
+         reads ALL backups, in {}; `--set restore_command=` builds a standby without that",
+        escape::path(&dir)
+    ))
+}
+
+fn append(path: &Path, contents: &[u8]) -> io::Result<()> {
+    let mut file = File::options().append(true).create(true).mode(0o600).open(path)?;
+    file.write_all(contents).and_then(|()| file.sync_all())
+}
+
+/// The first timeline has no history, which the command can only know if it has opened the repository.
+fn try_as(owner: Owner, data: &Path, context: &Context) -> Result<(), Failure> {
+    let script = format!("sh {DIRECTORY}/fetch 00000001.history {DIRECTORY}/none; [ $? = 1 ]");
+    let mut invocation = Invocation::shell(&script).variable("PATH", "/usr/bin:/bin");
+    invocation.user = (owner.uid != process::own_ids().0).then_some((owner.uid, owner.gid));
+    (invocation.clean_environment, invocation.environment.directory) = (true, Some(data.into()));
+    let finished = invocation.run(Input::Nothing, Some(context.interrupt()?))?;
+    let why = || format!("the server's account cannot read the repository: {}", finished.stderr_tail.trim());
+    if finished.is_success() { Ok(()) } else { Err(Failure::new(ErrorKind::Failed, why())) }
+}

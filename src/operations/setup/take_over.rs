@@ -1,0 +1,128 @@
+//! Makes a machine onto which a host was rescued take that host's place: its name, its program and its backups.
+//!
+//! It is a step of its own, because the original may be alive, as when somebody tries a rescue on a spare machine.
+
+use std::ffi::OsString;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+
+use config::{self, environment};
+use context::Context;
+use context::choosing::own_host;
+use context::exit::Failure;
+use engine::base::error_kind::ErrorKind;
+use engine::repo::layout::host_for_key;
+use engine::repo::snapshot::attachment::KIND_SYSTEM;
+use engine::repo::snapshot::{Snapshot, twins};
+use engine::sys::child::Ending;
+use engine::sys::command::{Input, Invocation};
+use engine::sys::error::SysError;
+use engine::sys::file::atomic_write;
+use engine::sys::process;
+use engine::text::escape;
+
+use crate::bootstrap::destination;
+use crate::kit;
+use crate::setup::call::invocation;
+use crate::setup::rules::quoted;
+
+/// Returns false if `setup` has left something out, and has said so.
+pub fn take_over(lost: &Snapshot, context: &Context) -> Result<bool, Failure> {
+    // The rescue may have brought back the configuration.
+    let context = &context.with(context.global.clone());
+    take_name(lost, context)?;
+    // Otherwise the lost machine would count as a second one of this name for two weeks, and be overdue.
+    if let Some(machine) = &lost.machine {
+        twins::succeed(&context.state_dir()?, machine)?;
+    }
+    let program = installed_program(context)?;
+    if context.settings()?.repository.is_empty() {
+        return Err(incomplete().hint(
+            "this machine has no configuration: `lifeboat bootstrap URL` fetches one that was published, and `lifeboat setup --repo URL` makes a new one",
+        ));
+    }
+    context.output.note("\n$ lifeboat setup --yes --no-kit");
+    let words = ["setup", "--yes", "--no-kit"].map(OsString::from).into();
+    let mut setup = Invocation {
+        program: program.into(),
+        inherits_output: !context.output.json,
+        ..invocation(words, context)?
+    };
+    if context.settings()?.repository.values().any(|one| one.has_lost_keys()) {
+        lend_key(&mut setup, context);
+    }
+    match setup.run(Input::Nothing, Some(context.interrupt()?))?.ending {
+        Ending::Exited(0) => Ok(true),
+        Ending::Exited(status) if status == i32::from(ErrorKind::Partial.exit_status()) => Ok(false),
+        _ => Err(incomplete().hint("remove the cause, and run `lifeboat setup`")),
+    }
+}
+
+fn incomplete() -> Failure {
+    Failure::new(
+        ErrorKind::Failed,
+        "the data are restored, but the set-up of this machine's backups is not complete",
+    )
+}
+
+/// Only the key of the rescue can replace one that was lost.
+fn lend_key(setup: &mut Invocation, context: &Context) {
+    let global = &context.global;
+    let mut add = |option: &str, value: OsString| setup.arguments.extend([option.into(), value]);
+    global.identity.iter().for_each(|file| add("--identity", file.into()));
+    global.passphrase_file.iter().for_each(|file| add("--passphrase-file", file.into()));
+    global.passphrase_command.iter().for_each(|command| add("--passphrase-command", command.into()));
+    setup.environment.without.retain(|name| name == "LIFEBOAT_REPO");
+}
+
+/// Root renames the machine. Somebody else only gives their backups that name.
+fn take_name(lost: &Snapshot, context: &Context) -> Result<(), Failure> {
+    // The system's state has the name as the machine spelled it.
+    let spelled =
+        lost.attachments.iter().filter(|one| one.kind == KIND_SYSTEM).find_map(|one| one.details.get("host"));
+    let host = spelled.filter(|name| host_for_key(name) == host_for_key(&lost.host)).unwrap_or(&lost.host);
+    if host_for_key(&own_host(context)?) == host_for_key(host) {
+        return Ok(());
+    }
+    if context.environment.is_root && context.settings()?.defaults.host.is_none() {
+        let file = Path::new("/etc/hostname");
+        fs::write(file, format!("{host}\n")).map_err(|error| SysError::at("write", file, error))?;
+        process::set_host_name(host).map_err(|error| SysError::at("apply", file, error))?;
+        context.output.note(&format!("\nthis machine is now called {}", escape::text(host)));
+        return Ok(());
+    }
+    let path = destination(context)?;
+    let text = format!("{}\n[defaults]\nhost = {}\n", config::read(&path)?, quoted(host));
+    if config::parse(&text, &path, &context.environment).is_err() {
+        return Err(Failure::usage(format!(
+            "the backups of this machine would not go by the name {}",
+            escape::text(host)
+        ))
+        .hint(format!("set `host` of [defaults] in {}, and run `lifeboat setup`", escape::path(&path))));
+    }
+    Ok(atomic_write(&path, text.as_bytes())?)
+}
+
+/// The program that the timers are to run. That of a kit is installed, unless the rescue has brought one back.
+fn installed_program(context: &Context) -> Result<PathBuf, Failure> {
+    let own = environment::own_program()?;
+    if !own.with_file_name(kit::MANIFEST).exists() {
+        return Ok(own);
+    }
+    let home = context.environment.path("HOME").unwrap_or_default();
+    let places =
+        ["/usr/local/bin".into(), "/usr/bin".into(), home.join(".local/bin"), home.join(".cargo/bin")];
+    let mut programs = places.iter().map(|place: &PathBuf| place.join(kit::PROGRAM));
+    if let Some(program) = programs.find(|program| program.is_file()) {
+        return Ok(program);
+    }
+    let place = &places[if context.environment.is_root { 0 } else { 2 }];
+    let program = place.join(kit::PROGRAM);
+    fs::create_dir_all(place)
+        .and_then(|()| fs::copy(&own, &program))
+        .and_then(|_| fs::set_permissions(&program, fs::Permissions::from_mode(0o755)))
+        .map_err(|error| SysError::at("install", &program, error))?;
+    context.output.note(&format!("installed {}", escape::path(&program)));
+    Ok(program)
+}

@@ -1,0 +1,179 @@
+//! The sources and excludes of the job that saves files: of the whole machine, and what every new job leaves out.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use config::excludes::ExcludeArgs;
+use context::Context;
+use context::exit::Failure;
+use engine::base::check::{CheckRecord, CheckResult};
+use engine::filter::Rules;
+use engine::restore::options::literal_pattern;
+use engine::store::directory_of;
+use engine::text::escape;
+use machine::capture::contribute::{is_container, lacks_disks};
+use machine::coverage::{Fate, Scope};
+use machine::model::storage::Storage;
+use machine::model::storage::mounts::Keeping;
+use machine::rebuild::bare_metal::obstacle_of_root;
+
+use crate::inventory::Inventory;
+use crate::setup::rules;
+
+/// What is only of use until the next boot.
+const PASSING: [&str; 3] = ["/tmp/*", "/var/tmp/*", "/run/*"];
+/// Downloaded packages. The rest of /var/cache stays: debconf keeps its answers there, and services need their folders.
+const PACKAGES: [(&str, &str); 4] = [
+    ("/var/cache/apt", "*.bin"),
+    ("/var/cache/apt/archives", "*.deb"),
+    ("/var/cache/dnf", "*"),
+    ("/var/cache/pacman/pkg", "*"),
+];
+/// Where Docker keeps its volumes, also if it is installed later.
+const DOCKER_VOLUMES: &str = "/var/lib/docker/volumes";
+
+/// The sources of the job, for the repository at `url`; adds what it leaves out to `rules`.
+///
+/// Each local file system is named, and no other is entered: so shares stay out, and a disk that is added later makes
+/// the backup partial until somebody has decided about it.
+pub fn job(
+    url: &str,
+    inventory: &Inventory,
+    rules: &mut ExcludeArgs,
+    context: &Context,
+) -> Result<Vec<PathBuf>, Failure> {
+    if !context.environment.is_root {
+        return Err(Failure::usage("backing up the whole machine needs root"));
+    }
+    let storage = &inventory.storage;
+    let root = vec![PathBuf::from("/")];
+    let everything =
+        Scope { sources: root.clone(), rules: rules::compiled(rules, context)?, ..Scope::default() };
+    let disks = Disks::sort(everything.fates(storage), &everything.rules, url, storage, context);
+    let sources = [root, disks.sources].concat();
+    let mut exclude = [PASSING.map(str::to_owned).into(), disks.exclude].concat();
+    // A subvolume counts as another file system, even if it is not mounted by itself.
+    let has_subvolumes = storage.mounts.iter().any(|mount| mount.fs_type == "btrfs");
+    if has_subvolumes {
+        let others = storage
+            .mounts
+            .iter()
+            .filter(|mount| mount.keeping() != Keeping::Own && Path::new(&mount.target).is_dir());
+        let others = others.map(|mount| format!("{}/*", literal_pattern(&mount.target)));
+        exclude.extend(
+            others
+                .chain([".snapshots/*".to_owned()])
+                .filter(|one| !PASSING.contains(&one.as_str()) && !one.starts_with("//")),
+        );
+    }
+    rules.exclude.splice(..0, exclude);
+    rules.one_file_system |= !has_subvolumes;
+    Ok(sources)
+}
+
+/// Whether this machine could be rebuilt on empty disks, as far as its root decides that. Each backup checks the rest.
+pub fn check_root(storage: &Storage) -> Option<CheckRecord> {
+    let root = storage.mounts.iter().rfind(|mount| mount.target == "/");
+    let result = match obstacle_of_root(storage) {
+        _ if root.is_some_and(|root| root.device.is_some()) || is_container(Path::new("/")) => return None,
+        Some(obstacle) => CheckResult::failed(obstacle.to_string()),
+        None => CheckResult::not_checked("/ is on no disk that lsblk lists"),
+    };
+    Some(CheckRecord::optional("whether this machine can be rebuilt on empty disks", result))
+}
+
+/// Whether the job saves the system's state. Somebody who has only named paths does not want partial backups for its sake.
+pub fn saves_state(is_whole: bool, inventory: &Inventory, context: &Context) -> bool {
+    let is_root = context.environment.is_root;
+    if is_root && !is_whole && lacks_disks(&inventory.storage, Path::new("/")) {
+        context.output.note(
+            "accounts, packages and services are not saved, because lsblk does not list the disks here",
+        );
+        return false;
+    }
+    is_root
+}
+
+/// What the job of the whole machine does with file systems other than the root.
+#[derive(Default)]
+pub struct Disks {
+    pub sources: Vec<PathBuf>,
+    pub exclude: Vec<String>,
+}
+
+impl Disks {
+    /// Decides about the mount points of `fates` that `rules` do not name, for a repository at `url`.
+    pub fn sort(
+        fates: BTreeMap<String, Fate>,
+        rules: &Rules,
+        url: &str,
+        storage: &Storage,
+        context: &Context,
+    ) -> Self {
+        let repository = directory_of(url);
+        let holder = storage.mounts.iter().map(|mount| Path::new(&mount.target));
+        let holder = holder.filter(|point| repository.as_ref().is_some_and(|it| it.starts_with(point))).max();
+        let (mut sources, mut exclude) = (Vec::new(), Vec::new());
+        let is_passing = |point: &str| {
+            PASSING.iter().any(|pattern| Path::new(point).starts_with(pattern.trim_end_matches('*')))
+        };
+        for (point, fate) in fates {
+            let path = Path::new(&point);
+            // A disk that is only plugged in, or is there for the backups, is no part of the machine.
+            let is_listed = storage.fstab.iter().any(|entry| entry.target == point)
+                || storage.mounts.iter().any(|mount| mount.target == point && mount.fs_type == "zfs");
+            let is_apart = ["/mnt", "/media", "/run/media"].iter().any(|place| path.starts_with(place))
+                && (!is_listed || holder == Some(path));
+            if fate == Fate::Excluded || rules.name(path, Path::new("/")) {
+                continue;
+            }
+            if fate == Fate::Unmounted || is_apart {
+                let why = if is_apart {
+                    "it looks like a disk that is no part of the machine"
+                } else {
+                    "it is not mounted"
+                };
+                if holder != Some(path) {
+                    context.output.warning(&format!(
+                        "{} is left out: {why}; see `exclude` in the configuration",
+                        escape::path(path)
+                    ));
+                }
+                exclude.push(literal_pattern(path));
+            } else if point != "/"
+                && path.is_dir()
+                && storage
+                    .mounts
+                    .iter()
+                    .any(|mount| mount.target == point && (mount.device.is_some() || !is_passing(&point)))
+            {
+                sources.push(path.to_owned());
+            }
+        }
+        Self { sources, exclude }
+    }
+}
+
+/// Adds to `rules` what can be made or downloaded again, as far as it lies in `sources`.
+pub fn leave_out_caches(sources: &[PathBuf], inventory: &Inventory, rules: &mut ExcludeArgs) {
+    let is_inside = |path: &Path| sources.iter().any(|source| path.starts_with(source) && path != source);
+    let mut exclude = vec![".cache/".to_owned()];
+    let packages =
+        PACKAGES.iter().filter(|(place, _)| is_inside(place.as_ref()) && Path::new(place).exists());
+    exclude.extend(packages.map(|(place, files)| format!("{place}/{files}")));
+    let mut stores = inventory.volume_stores.clone();
+    stores.extend(Some(PathBuf::from(DOCKER_VOLUMES)).filter(|usual| !stores.contains(usual)));
+    // Images and the state of containers are of no use as files. A project's job saves the images that it needs.
+    for store in stores.iter().filter(|store| is_inside(store)) {
+        let (top, volumes) = (literal_pattern(store.parent().unwrap_or(store)), literal_pattern(store));
+        exclude.extend([
+            format!("{top}/*"),
+            format!("!{volumes}"),
+            format!("{volumes}/*"),
+            format!("!{volumes}/*/"),
+        ]);
+    }
+    exclude.extend(is_inside("/var/lib/containerd".as_ref()).then(|| "/var/lib/containerd/*".to_owned()));
+    rules.exclude.splice(..0, exclude);
+    rules.exclude_caches = true;
+}

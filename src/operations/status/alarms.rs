@@ -1,0 +1,105 @@
+//! Brings the channels into line with the list of open problems: raises what is on it, and ends what is not.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use context::Context;
+use context::exit::Failure;
+use monitoring::health::kind::Kind;
+use monitoring::health::picture::{Alarm, Cadence, Health, Problem};
+use monitoring::notify::entry::Entry;
+use monitoring::notify::event::{Event, EventId, Outcome};
+use monitoring::notify::notifier::{Notifier, Raised};
+use monitoring::notify::route::seconds;
+
+use crate::notify::{self, Notifications};
+use crate::status::health;
+
+pub struct Channels<'a> {
+    context: &'a Context,
+    notifications: &'a Notifications,
+    notifier: Notifier<'a>,
+    /// What they have been told, by key.
+    told: BTreeMap<String, Entry>,
+}
+
+impl<'a> Channels<'a> {
+    /// Call this before the list is made. Then a run that ends in between is not contradicted.
+    pub fn open(context: &'a Context, notifications: &'a Notifications) -> Result<Self, Failure> {
+        let notifier = notifications.notifier()?;
+        let open = notifier.outbox.list()?.entries.into_iter().filter(Entry::is_open);
+        Ok(Self {
+            context,
+            notifications,
+            notifier,
+            told: open.map(|one| (one.event.key.clone(), one)).collect(),
+        })
+    }
+
+    pub fn follow(&self, health: &Health) -> Result<(), Failure> {
+        health.problems.iter().try_for_each(|problem| self.raise(problem).map(drop))?;
+        let listed: BTreeSet<&String> =
+            health.problems.iter().flat_map(|one| &one.alarms).map(|one| &one.event.key).collect();
+        // An earlier release has not entered the failures of its runs in the list, so only the next run can end them.
+        let is_own = |entry: &&Entry| {
+            entry.origin == self.notifier.origin || entry.origin.is_empty() && entry.event.began.is_none()
+        };
+        let told = self.told.values().filter(is_own).map(|entry| &entry.event);
+        let goals: BTreeMap<String, _> = health.goals().into_iter().map(|goal| (goal.key(), goal)).collect();
+        for event in told.filter(|event| !event.is_one_off() && !listed.contains(&event.key)) {
+            match goals.get(&event.key).filter(|goal| event.outcome == Outcome::Missed && !goal.is_missed) {
+                Some(goal) => self.send(&health.alarm_of_goal(goal), goal.other.is_some())?,
+                None => self.notifier.raise(health.end_of(event), &[])?,
+            };
+        }
+        Ok(())
+    }
+
+    fn raise(&self, problem: &Problem) -> Result<Raised, Failure> {
+        let is_recent = |entry: &Entry| {
+            let age = self.notifier.now().seconds - entry.event.time.seconds;
+            age < seconds(self.notifier.directory.repeat_after) && !self.notifier.reached_nobody(entry)
+        };
+        let is_due = |alarm: &&Alarm| match alarm.cadence {
+            Cadence::Waiting => false,
+            Cadence::Once => self.told.get(&alarm.event.key).is_none_or(|it| {
+                it.acknowledged.is_empty() && !is_recent(it) || alarm.event.is_news_after(&it.event)
+            }),
+            Cadence::Always => true,
+        };
+        problem
+            .alarms
+            .iter()
+            .filter(is_due)
+            .try_fold(Raised::Nobody, |_, alarm| self.send(alarm, problem.host.is_some()))
+    }
+
+    fn send(&self, alarm: &Alarm, is_of_other_host: bool) -> Result<Raised, Failure> {
+        let (job, repository) = (alarm.event.job.as_ref(), alarm.repository.as_ref());
+        let of = |job| notify::rules(self.context, self.notifications, job, repository);
+        // The rules of a job with the same name are the last resort: they may feed this machine's heartbeat.
+        let general = of(None)?;
+        let rules = if is_of_other_host && !general.is_empty() { general } else { of(job)? };
+        let mut event =
+            Event { id: EventId::random(), time: self.notifier.now(), began: None, ..alarm.event.clone() };
+        event.details.remove("run");
+        Ok(self.notifier.raise(event, &rules.iter().collect::<Vec<_>>())?)
+    }
+}
+
+/// Raises this machine's problems of one `kind` now, for a command that has just found one.
+pub fn raise(context: &Context, kind: Kind) {
+    let raised = Notifications::open(context).and_then(|notifications| {
+        if !notifications.directory.channels.is_empty() {
+            let channels = Channels::open(context, &notifications)?;
+            for problem in health::picture(context, false)?
+                .problems
+                .iter()
+                .filter(|it| it.kind == kind && it.host.is_none())
+            {
+                notify::await_delivery(context, channels.raise(problem));
+            }
+        }
+        Ok(())
+    });
+    raised.unwrap_or_else(|failure| notify::report_failure(context, &failure));
+}

@@ -1,0 +1,71 @@
+//! The configuration's part in the roster: which repositories this machine watches, and its policies for
+//! other hosts.
+
+use std::collections::BTreeSet;
+
+use config::model::{JobSettings, Settings};
+use context::exit::Failure;
+use context::{Context, RepositoryChoice};
+use engine::store::place;
+use monitoring::health::objectives::Objectives;
+use monitoring::health::roster::Policy;
+
+/// Whether `choice` is the configured repository `name`, however it was named. Without a name, any is.
+pub fn is_at(settings: &Settings, name: Option<&str>, choice: &RepositoryChoice) -> bool {
+    let Some(own) = name.and_then(|name| settings.repository.get(name)) else { return true };
+    choice.name.as_deref() == name || own.url == choice.url || place::is_same(&own.url, &choice.url)
+}
+
+/// The title under which records speak of the configured repository `name`. An option or a variable changes
+/// it only by naming the same place.
+pub fn title_of(context: &Context, name: Option<&str>) -> Result<String, Failure> {
+    let job = JobSettings { repository: name.map(str::to_owned), ..JobSettings::default() };
+    let settings = context.settings()?;
+    // If no repository can be chosen, the commands that use it report that.
+    let chosen = context.repository(Some(&job)).ok().filter(|choice| is_at(settings, name, choice));
+    Ok(chosen.map(|choice| choice.title()).or(job.repository).unwrap_or_default())
+}
+
+/// The `retention_hosts` of jobs, and the tables `[fleet.NAME]`.
+pub fn policies(context: &Context) -> Result<Vec<Policy>, Failure> {
+    let settings = context.settings()?;
+    let some =
+        |names: &[String]| if names.iter().any(|name| name == "*") { Vec::new() } else { names.to_vec() };
+    let mut policies = Vec::new();
+    for (name, job) in settings.job.iter().filter(|(_, job)| !job.retention_hosts.is_empty()) {
+        policies.push(Policy {
+            name: name.clone(),
+            repository: title_of(context, settings.repository_of(job))?,
+            hosts: some(&job.retention_hosts),
+            jobs: vec![name.clone()],
+            has_retention: !job.retention.policy().is_empty(),
+            objectives: Objectives::default(),
+            is_fleet: false,
+        });
+    }
+    for (name, fleet) in &settings.fleet {
+        policies.push(Policy {
+            name: name.clone(),
+            repository: title_of(context, settings.repository_of_fleet(fleet))?,
+            hosts: some(&fleet.hosts),
+            jobs: some(&fleet.jobs),
+            has_retention: !fleet.retention.policy().is_empty(),
+            objectives: fleet.objectives.clone(),
+            is_fleet: true,
+        });
+    }
+    Ok(policies)
+}
+
+/// The titles of the repositories that `watch` queries: those of jobs and fleets, and the default one. Others
+/// hold copies, and may well be away.
+pub fn watched(context: &Context) -> Result<Vec<String>, Failure> {
+    let (settings, any) = (context.settings()?, JobSettings::default());
+    let of_jobs = settings.job.values().chain([&any]).map(|job| settings.repository_of(job));
+    let names = of_jobs.chain(settings.fleet.values().map(|fleet| settings.repository_of_fleet(fleet)));
+    let mut titles = BTreeSet::new();
+    for name in names.filter(|name| name.is_some() || settings.repository.is_empty()) {
+        titles.insert(title_of(context, name)?);
+    }
+    Ok(titles.into_iter().filter(|title| !title.is_empty()).collect())
+}

@@ -1,0 +1,109 @@
+//! Holds this machine's inventory against its configuration, and remembers what people have been told of it.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use config::database::DatabaseSettings;
+use config::model::{JobSettings, Settings};
+use context::Context;
+use context::exit::Failure;
+use engine::base::setbacks;
+use engine::store::directory_of;
+use engine::sys::file::{create_private_dir, read_json, write_json};
+use machine::coverage::Scope;
+use monitoring::health::picture::Problem;
+use serde::{Deserialize, Serialize};
+
+use crate::inventory::cover::{DumpedServer, JobScope, Jobs};
+use crate::inventory::{Holder, list};
+
+const FILE_NAME: &str = "inventory.json";
+const FILE_MAX_BYTES: u64 = 1 << 20;
+
+/// The titles of holders that are not covered, and that people know of.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+pub struct Told {
+    /// Those that `setup` has shown.
+    pub accepted: BTreeSet<String>,
+    /// Those that `status` has named since.
+    pub named: BTreeSet<String>,
+}
+
+impl Told {
+    fn path(context: &Context) -> Result<PathBuf, Failure> {
+        Ok(context.state_dir()?.join(FILE_NAME))
+    }
+
+    pub fn read(context: &Context) -> Option<Self> {
+        read_json(&Self::path(context).ok()?, FILE_MAX_BYTES)
+    }
+
+    pub fn write(&self, context: &Context) -> Result<(), Failure> {
+        if Self::read(context).as_ref() == Some(self) {
+            return Ok(());
+        }
+        create_private_dir(&context.state_dir()?)?;
+        Ok(write_json(&Self::path(context)?, self)?)
+    }
+}
+
+/// What the jobs of `settings` save.
+pub fn jobs(settings: &Settings, context: &Context) -> Jobs {
+    let scope = |(name, job): (&String, &JobSettings)| {
+        let sources =
+            job.sources.iter().flat_map(|source| [Some(source.clone()), source.canonicalize().ok()]);
+        let sources = BTreeSet::from_iter(sources.flatten()).into_iter().collect();
+        // A job with a faulty pattern fails, and says so itself.
+        let rules = job.rules(&context.environment.home()).unwrap_or_default();
+        JobScope {
+            name: name.clone(),
+            files: Scope { sources, rules, spared: Vec::new() },
+            compose: job.compose.clone(),
+            is_still: job.pause == Some(true) || job.snapshot.is_some(),
+            dumps: job.database.iter().filter_map(server).collect(),
+        }
+    };
+    let urls =
+        settings.repository.values().flat_map(|one| one.replica.iter().map(|it| &it.url).chain([&one.url]));
+    let stores = urls.filter_map(|url| directory_of(url)).map(|path| path.canonicalize().unwrap_or(path));
+    Jobs { jobs: settings.job.iter().map(scope).collect(), stores: stores.collect() }
+}
+
+pub fn server(database: &DatabaseSettings) -> Option<DumpedServer> {
+    let DatabaseSettings { container, host, socket, port, path, .. } = database.clone();
+    Some(DumpedServer { engine: database.engine()?, container, host, socket, port, path })
+}
+
+/// The problem that names what has appeared since `setup`, and is not covered. With `is_read`, a person gets to see it, so
+/// it is not named again.
+pub fn news(context: &Context, is_read: bool) -> Option<Problem> {
+    let settings = context.settings().ok()?;
+    // The `setup` of earlier releases has left no record, and has not said what it passed over.
+    let told = Told::read(context).or_else(|| context.is_made_by_setup().then(Told::default))?;
+    let (jobs, inventory) = (jobs(settings, context), list(context.interrupt_flag()));
+    let missing = jobs.missing(&inventory);
+    let is_new = |title: &String| !told.accepted.contains(title) && !told.named.contains(title);
+    let lines: Vec<&str> =
+        missing.iter().filter(|(title, _)| is_new(title)).map(|(_, line)| line.as_str()).collect();
+    if lines.is_empty() {
+        return None;
+    }
+    let is_proposed = |holder: &Holder| match holder {
+        Holder::Project(_) | Holder::Server(_) => true,
+        Holder::FileSystem(_) => jobs.jobs.iter().any(|job| job.files.is_whole()),
+        Holder::Device(_) | Holder::Volume { .. } | Holder::Container(_) => false,
+    };
+    let mut proposed = inventory.holders.iter().filter(|holder| is_proposed(holder)).map(Holder::title);
+    let setup_helps = proposed.any(|title| is_new(&title) && missing.iter().any(|(own, _)| *own == title));
+    let command = if setup_helps { "lifeboat setup" } else { "lifeboat man scheduling" };
+    if is_read {
+        let named = missing.iter().map(|(title, _)| title.clone()).chain(told.named).collect();
+        setbacks::note(
+            Told { named, ..told }
+                .write(context)
+                .map_err(|failure| std::io::Error::other(failure.message().to_owned())),
+            "they will be named again",
+        );
+    }
+    Some(Problem::new("this machine", format!("no job covers {}", lines.join(", ")), command.into()))
+}

@@ -1,0 +1,59 @@
+//! Ends the duties of a host that goes on under another name, after `hostnamectl` or a rescue, so that it is not overdue.
+//!
+//! Its jobs are stated as dropped. If the old host is alive after all, as a clone's original is, its next snapshot undoes that.
+
+use std::path::PathBuf;
+
+use context::Context;
+use context::exit::Failure;
+use engine::repo::hosts::notes::{self, Body, Duty};
+use engine::repo::layout::host_for_key;
+use engine::repo::open::Repository;
+use engine::sys::file::{read_json, write_json};
+use engine::sys::process::host_name;
+
+const FILE_MAX_BYTES: u64 = 64 << 10;
+const NAMES_MAX: usize = 100;
+
+fn file(repository: &Repository) -> PathBuf {
+    repository.history_dir().join("host-names")
+}
+
+/// The hosts whose jobs this machine has had, the last first.
+pub fn names(repository: &Repository) -> Vec<String> {
+    read_json(&file(repository), FILE_MAX_BYTES).unwrap_or_default()
+}
+
+/// Notes that this machine has the jobs of `host`.
+pub fn remember(repository: &Repository, host: &str) {
+    let all: Vec<String> = [host.to_owned()].into_iter().chain(names(repository)).take(NAMES_MAX).collect();
+    // If this fails, a former name stays overdue until `host retire`.
+    let _ = write_json(&file(repository), &all);
+}
+
+/// Before `duties` are stated for `host`. A name from the configuration says nothing about the machine, and is passed over.
+pub(super) fn give_up_former_name(
+    context: &Context,
+    repository: &Repository,
+    host: &str,
+    duties: &[Duty],
+) -> Result<(), Failure> {
+    let (client, keyring, now) = (repository.client(), repository.keyring(), context.clock.now());
+    let former = names(repository).into_iter().next();
+    if host != host_for_key(&host_name()) || former.as_deref() == Some(host) {
+        return Ok(());
+    }
+    if let Some(former) = former.filter(|former| keyring.need_host(former).is_ok()) {
+        let jobs =
+            duties.iter().map(|duty| Duty { dropped: Some(now), trouble: None, ..duty.clone() }).collect();
+        notes::write(
+            client,
+            keyring,
+            (&former, &notes::list(client, Some(&former))?),
+            &Body::Statement { jobs },
+            now,
+        )?;
+    }
+    remember(repository, host);
+    Ok(())
+}

@@ -1,0 +1,151 @@
+//! Adds a disk to those that take turns, and sees to it that each is enough for a kit.
+
+use std::sync::Arc;
+
+use context::exit::Failure;
+use context::opening::{self, Credentials};
+use context::published::SiteFiles;
+use context::scratch::Scratch;
+use context::{Context, RepositoryChoice};
+use context::{disks, rotation};
+use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::repo::config::Config;
+use engine::repo::config::disk::DiskLabel;
+use engine::repo::init::refuse_used;
+use engine::repo::open::pin::Known;
+use engine::repo::open::stores::Expect;
+use engine::repo::open::{LocalPaths, Repository};
+use engine::repo::rotation::{CarriedKeys, relabel};
+use engine::store::client::Client;
+use engine::store::directory::DirectoryStore;
+use engine::store::replicas::status::SetState;
+use engine::store::{directory_of, place};
+use monitoring::health::rotation::STEM;
+
+/// Fails if a disk used to be mounted at `url`, and none is: the jobs would succeed on the machine's own disk.
+pub fn expect_mounted(context: &Context, url: &str) -> Result<(), Failure> {
+    if directory_of(url).is_some_and(|dir| disks::is_away(context, &dir)) {
+        let failure = Failure::new(ErrorKind::NoRepository, format!("no disk is mounted for {url}"));
+        return Err(failure.hint("mount the new disk where the others are mounted; nothing was changed"));
+    }
+    Ok(())
+}
+
+/// The keys that this machine has kept of the repository that it trusts at the address of `choice`.
+pub fn carried(context: &Context, choice: &RepositoryChoice) -> Result<CarriedKeys, Failure> {
+    let known = Known::of(&context.state_dir()?, &place::parse(&choice.url)?.location());
+    let (carried, pinned) = (CarriedKeys::load(&known), choice.fingerprint.clone().or(known.pinned()?));
+    match carried.config().zip(pinned) {
+        Some((config, pinned)) if config.fingerprint().check_pinned(&pinned, "").is_ok() => Ok(carried),
+        _ => Err(Failure::new(ErrorKind::NoRepository, format!("this machine has not kept the keys of {}", choice.title()))
+            .hint("run this once with a disk that has the repository, and then with the new one; if there is none, `lifeboat \
+                   init` makes a new repository")),
+    }
+}
+
+/// Makes the empty place of `choice` a disk of the repository that this machine knows there.
+pub fn add_empty(
+    context: &Context,
+    choice: &RepositoryChoice,
+    name: Option<&String>,
+) -> Result<Repository, Failure> {
+    expect_mounted(context, &choice.url)?;
+    let (carried, scratch) = (carried(context, choice)?, Scratch::create(None, "keys", context)?);
+    let keys = Client::new(Arc::new(DirectoryStore::create(scratch.path.join("keys"))?))?;
+    carried.unfold(&keys)?;
+    let (config, paths) = (Config::load(&keys)?, context.local_paths()?);
+    let apart = LocalPaths { state: scratch.path.join("state"), ..paths.clone() };
+    let model = opening::open_with(keys, config, &Credentials::of(choice)?, Role::Restorer, None, apart)?;
+    model.keyring().need(Role::Restorer, "adding a disk")?;
+    let client = opening::store(context, choice, Expect::Nothing)?;
+    refuse_used(&client)?;
+    carried.start_disk(&client, (model.config(), model.keyring()), &label(context, &client, name))?;
+    reopen(context, choice, &model.over(client))
+}
+
+/// Makes the copy of a disk that `repository` is on a disk of its own.
+pub fn add_copy(
+    context: &Context,
+    choice: &RepositoryChoice,
+    repository: &Repository,
+    name: Option<&String>,
+) -> Result<Repository, Failure> {
+    let client = repository.client();
+    relabel(client, (repository.config(), repository.keyring()), &label(context, client, name))?;
+    reopen(context, choice, repository)
+}
+
+fn label(context: &Context, client: &Client, name: Option<&String>) -> DiskLabel {
+    DiskLabel::new(
+        name.cloned().unwrap_or_else(|| rotation::load(context, &client.location()).free_name(STEM)),
+    )
+}
+
+/// Opens a disk by the config that it was just given.
+fn reopen(context: &Context, choice: &RepositoryChoice, before: &Repository) -> Result<Repository, Failure> {
+    let (client, keyring, paths) = (before.client(), before.keyring().clone(), context.local_paths()?);
+    let repository = Repository::from_parts(
+        client.clone(),
+        Config::load(client)?,
+        keyring,
+        choice.fingerprint.as_deref(),
+        paths,
+    )?;
+    equip(context, choice, &repository)?;
+    Ok(repository)
+}
+
+/// Gives one of several disks what a kit looks for beside the snapshots: the keys, and this machine's configuration.
+pub fn equip(context: &Context, choice: &RepositoryChoice, repository: &Repository) -> Result<(), Failure> {
+    disks::remember(context, choice);
+    let (disk, carried) =
+        ((repository.client(), repository.config()), rotation::carry_keys(context, repository));
+    // A disk that is alone lacks nothing.
+    let [_, .., here] = &rotation::note(context, disk, |_| ()).disks[..] else { return Ok(()) };
+    carried?;
+    let path = config::locate(context.global.config.as_deref(), &context.environment);
+    if let Some(path) =
+        path.filter(|_| choice.name.is_some() && repository.keyring().role() == Role::Restorer)
+    {
+        let files = SiteFiles::read(&path, context)?;
+        let digest = Some(files.digest(&choice.title()));
+        if here.published != digest {
+            files.publish(&repository.with_newest_keys()?)?;
+            rotation::note(context, disk, |disk| disk.published.clone_from(&digest));
+        }
+    }
+    Ok(())
+}
+
+/// Notes that the connected disks have received a backup or a copy. `complete` has the `HOST/JOB` of a snapshot that lacks no
+/// source, and its time. Returns false if a disk and the kit may not be enough to restore.
+pub fn written(
+    context: &Context,
+    (choice, repository): (&RepositoryChoice, &Repository),
+    replicas: Option<&SetState>,
+    complete: Option<(String, Timestamp)>,
+) -> bool {
+    let disk = (repository.client(), repository.config());
+    let is_whole = |name: &str| {
+        replicas.iter().flat_map(|set| &set.replicas).any(|one| one.name == name && one.state == "ok")
+    };
+    let damaged = rotation::note_replicas(context, disk, is_whole);
+    for one in &damaged {
+        context.output.warning(&format!(
+            "the last check of {} found damage; run `lifeboat repair` before you unplug it",
+            one.name
+        ));
+    }
+    rotation::note(context, disk, |disk| {
+        disk.backed_up = Some(context.clock.now());
+        disk.newest.extend(complete.clone());
+    });
+    let warn = |failure: Failure| {
+        context
+            .output
+            .warning(&format!("this disk may lack the newest keys or configuration: {}", failure.message()));
+    };
+    equip(context, choice, repository).map_err(warn).is_ok() && damaged.is_empty()
+}

@@ -1,0 +1,235 @@
+//! Tells the repository what this machine owes it: its jobs, their objectives, and their troubles.
+//!
+//! A statement is written only if it differs from the last one, or that one is gone. It never changes how a
+//! command ends: a host that cannot speak is noticed by its missing snapshots.
+
+use std::path::Path;
+use std::time::Duration;
+
+use config::model::{Job, JobSettings};
+use context::exit::Failure;
+use context::secrets::PassphraseSource;
+use context::{Context, RepositoryChoice};
+use context::{choosing, opening, replicas};
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::maintain::replicas::catch_up;
+use engine::repo::hosts::notes::{self, Body, Duty, Trouble};
+use engine::repo::open::Repository;
+use engine::repo::open::stores::Expect;
+use engine::store::replicas::status::ReplicaState;
+use engine::sys::file::{absolute, read_json, write_json};
+use monitoring::health::awake::Awake;
+use monitoring::health::change::trail::Trail;
+use monitoring::health::exposure::Exposure;
+use monitoring::health::record::{Record, Records};
+use monitoring::notify::event::Outcome;
+use serde::{Deserialize, Serialize};
+
+use crate::kit;
+use crate::status::fleet;
+use crate::status::guard;
+use crate::status::renamed;
+
+const FILE_MAX_BYTES: u64 = 4 << 20;
+
+/// The last statement that one configuration made for one host.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Stated {
+    key: String,
+    jobs: Vec<Duty>,
+}
+
+/// How far a backup got with its repository.
+#[derive(Debug, Default)]
+pub enum Reached {
+    #[default]
+    NotTried,
+    Refused,
+    Open(Box<Repository>),
+}
+
+/// Whether `choice` opens without asking anybody.
+pub fn has_key(choice: &RepositoryChoice) -> bool {
+    !choice.identity_files.is_empty() || !matches!(choice.passphrase, None | Some(PassphraseSource::Terminal))
+}
+
+/// `choice`, for work that the next run repeats: it gives up soon, and without a word.
+pub fn hasty(choice: &RepositoryChoice) -> RepositoryChoice {
+    let mut hasty = replicas::impatient(choice);
+    hasty.tuning.attempts = hasty.tuning.attempts.min(3);
+    hasty.tuning.retry_deadline = hasty.tuning.retry_deadline.min(Duration::from_secs(30));
+    hasty.tuning.notice = None;
+    hasty
+}
+
+/// States how `job` stands after a backup, which was made for the host `typed` if `--host` was given.
+pub fn after_backup(
+    context: &Context,
+    job: Job<'_>,
+    typed: Option<&String>,
+    reached: Reached,
+    has_failed: bool,
+) {
+    let stated = || {
+        let choice = context.repository(Some(job.1))?;
+        let repository = match reached {
+            Reached::Open(repository) if !has_failed => *repository,
+            Reached::Open(open) if lacks_quorum(&open) => return Ok(()),
+            // The store itself may be what has failed.
+            Reached::Open(open) => {
+                let client = opening::store(context, &hasty(&choice), Expect::Repository)?;
+                let (config, keyring) = (open.config().clone(), open.keyring().clone());
+                Repository::from_parts(
+                    client,
+                    config,
+                    keyring,
+                    choice.fingerprint.as_deref(),
+                    context.local_paths()?,
+                )?
+            }
+            Reached::NotTried if has_key(&choice) => opening::chosen(context, &hasty(&choice), Role::Writer)?,
+            Reached::NotTried | Reached::Refused => return Ok(()),
+        };
+        note_exposure(context, &choice, &repository);
+        // A person may have signed in with a key of their own.
+        if !has_failed && !context.output.console.is_attended() {
+            kit::look_at_access(context, &choice, repository.client());
+        }
+        let host = host_of(context, job.1);
+        match typed.filter(|typed| **typed != host) {
+            Some(typed) => state(context, &repository, (typed, job.0), &[job]),
+            None => state(context, &repository, (&host, ""), &jobs_of(context, &choice, &host)?),
+        }
+    };
+    if let Err(failure) = stated()
+        && !has_failed
+    {
+        context.output.warning(&format!(
+            "the objectives of this host have not reached the repository: {}; if a bucket's policy forbids \
+             it, print that again with `lifeboat store policy`",
+            failure.message()
+        ));
+    }
+}
+
+/// Whether a statement would reach too few replicas to count, and leave the others behind for nothing.
+fn lacks_quorum(repository: &Repository) -> bool {
+    repository.client().store().replicas().is_some_and(|replicas| {
+        let state = replicas.set().state();
+        let is_up = |one: &&ReplicaState| one.is_reachable && one.role == "required";
+        state.replicas.iter().filter(is_up).count() < state.write_quorum
+    })
+}
+
+/// States all jobs that belong in `repository`, so that a killed backup or a changed objective is known too.
+pub fn all(context: &Context, choice: &RepositoryChoice, repository: &Repository) -> Result<(), Failure> {
+    let mut hosts: Vec<String> = context.settings()?.job.values().map(|job| host_of(context, job)).collect();
+    hosts.sort();
+    hosts.dedup();
+    for host in hosts.iter().filter(|host| repository.keyring().need_host(host).is_ok()) {
+        state(context, repository, (host, ""), &jobs_of(context, choice, host)?)?;
+    }
+    Ok(())
+}
+
+fn host_of(context: &Context, job: &JobSettings) -> String {
+    job.host.clone().unwrap_or_else(|| choosing::host(context))
+}
+
+fn jobs_of<'a>(context: &'a Context, choice: &RepositoryChoice, host: &str) -> Result<Vec<Job<'a>>, Failure> {
+    let settings = context.settings()?;
+    let is_its = |job: &JobSettings| {
+        host_of(context, job) == host && fleet::is_at(settings, settings.repository_of(job), choice)
+    };
+    Ok(settings.job.iter().filter(|(_, job)| is_its(job)).map(|(name, job)| (name.as_str(), job)).collect())
+}
+
+/// States `jobs` for `host`. Jobs that were stated before under the same `scope` are stated as dropped.
+fn state(
+    context: &Context,
+    repository: &Repository,
+    (host, scope): (&str, &str),
+    jobs: &[Job<'_>],
+) -> Result<(), Failure> {
+    let (client, keyring, now) = (repository.client(), repository.keyring(), context.clock.now());
+    // Several configurations may share a host and a state directory.
+    let configuration = config::locate(context.global.config.as_deref(), &context.environment).map(absolute);
+    let name = blake3::hash(format!("{configuration:?} {host:?} {scope:?}").as_bytes()).to_hex();
+    let file = repository.history_dir().join(format!("stated-{}", &name[..16]));
+    let before: Stated = read_json(&file, FILE_MAX_BYTES).unwrap_or_default();
+    let state = context.state_dir()?;
+    let (records, awake) = (Records::open(&state).as_of(now), Awake::read(&state, now));
+    let mut duties: Vec<Duty> =
+        jobs.iter().map(|job| duty(*job, (&state, &records, &awake), keyring.role())).collect();
+    for duty in &mut duties {
+        let known = before.jobs.iter().find(|old| old.name == duty.name && old.dropped.is_none());
+        duty.since = known.and_then(|old| old.since).or(Some(now));
+        // A job's policy does not follow it to a host that is only named on the command line.
+        duty.has_retention &= scope.is_empty();
+    }
+    duties.extend(dropped(&before.jobs, &duties, now));
+    if duties.is_empty() {
+        return Ok(());
+    }
+    renamed::give_up_former_name(context, repository, host, &duties)?;
+    let listed = notes::list(client, Some(host))?;
+    if duties == before.jobs && listed.iter().any(|key| key.as_str() == before.key) {
+        return Ok(());
+    }
+    let key = notes::write(client, keyring, (host, &listed), &Body::Statement { jobs: duties.clone() }, now)?;
+    catch_up::finish(client, context.interrupt_flag());
+    // If this fails, the next run only says the same again.
+    let _ = write_json(&file, &Stated { key: key.to_string(), jobs: duties });
+    Ok(())
+}
+
+fn duty((name, job): Job<'_>, (state, records, awake): (&Path, &[Record], &Awake), role: Role) -> Duty {
+    let record = records.iter().find(|record| record.kind == "backup" && record.name == name);
+    // A run that a shutdown has cut off is about to continue.
+    let is_paused = |record: &Record| {
+        record.will_continue(awake)
+            && record.last.as_ref().is_some_and(|last| awake.has_returned_since(last.began))
+    };
+    let last = record.and_then(|record| if is_paused(record) { &record.done } else { &record.last }.as_ref());
+    let suspicion = Trail::load(state, name).open.map(|open| open.text);
+    let bad =
+        last.filter(|last| !matches!(last.outcome, Outcome::Ok | Outcome::Degraded) || suspicion.is_some());
+    let duty = Duty {
+        name: name.to_owned(),
+        since: None,
+        rpo_seconds: job.objectives.rpo.map(|rpo| rpo.as_secs()),
+        rto_seconds: job.objectives.rto.map(|rto| rto.as_secs()),
+        scheduled_seconds: job.calendar().map(|calendar| calendar.overdue_hours() * 3600),
+        has_retention: role >= Role::Maintainer && !job.retention.policy().is_empty(),
+        dropped: None,
+        trouble: bad.map(|last| Trouble {
+            began: last.began,
+            ended: last.ended,
+            exit_status: last.exit_status,
+            message: last.message.lines().next().unwrap_or_default().to_owned(),
+            suspicion,
+        }),
+    };
+    duty.shortened()
+}
+
+fn dropped(before: &[Duty], duties: &[Duty], now: Timestamp) -> Vec<Duty> {
+    let gone = before.iter().filter(|old| duties.iter().all(|duty| duty.name != old.name));
+    gone.map(|old| Duty { dropped: old.dropped.or(Some(now)), trouble: None, ..old.clone() }).collect()
+}
+
+/// Notes what a thief could do with the key that has opened `repository`, if that key is kept here.
+pub fn note_exposure(context: &Context, choice: &RepositoryChoice, repository: &Repository) {
+    let configured = context.settings().ok().and_then(|all| all.repository.get(choice.name.as_ref()?));
+    let is_kept = configured.is_some_and(|own| match (choice.identity_files.first(), &choice.passphrase) {
+        (Some(file), _) => own.identity_file.contains(file),
+        (None, source) => source.is_some() && *source == PassphraseSource::of_settings(own),
+    });
+    if let Some(state) = context.state_dir().ok().filter(|_| is_kept)
+        && let Some(guard) = guard::of(&state, repository)
+    {
+        // An unusable state directory is reported with the record of the run.
+        let _ = Exposure::new(&choice.title(), repository.keyring().role(), guard).save(&state);
+    }
+}

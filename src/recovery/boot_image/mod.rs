@@ -1,0 +1,133 @@
+//! A rescue system made of this machine's kernel, drivers and tools, for a kit that boots and for drills.
+//!
+//! It lives in its initial RAM disk, so it needs no driver for the stick that it came from. It knows nothing of a repository:
+//! a second archive (`overlay`) brings its task, which is the kit with its questions, or a drill's orders. Released systems are
+//! drilled by later programs, so they keep running `/task`, and a task uses only commands that they have.
+
+pub mod dhcp;
+pub mod overlay;
+
+use std::fs::File;
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+
+use engine::base::error_kind::ErrorKind;
+use engine::base::monitor::Interrupt;
+use engine::sys::command::{Input, Invocation};
+use engine::sys::error::SysError;
+use engine::sys::process;
+use machine::programs::{PATH, find_program};
+
+use crate::boot_image::overlay::Overlay;
+use crate::plan::packages::install_command;
+
+/// Where a machine keeps the system of its bootable kit. Backups take it along, so any machine can drill with it.
+pub const KEPT: &str = "/var/lib/lifeboat-rescue";
+pub const KERNEL: &str = "kernel";
+pub const INITRD: &str = "initrd";
+/// Where an ISO 9660 image has its label.
+const LABEL: (u64, [u8; 8]) = (0x8028, *b"LIFEBOAT");
+const INSTALLERS: [&str; 2] = ["/usr/lib/dracut/dracut-install", "/usr/share/initramfs-tools/hook-functions"];
+
+#[derive(Debug, thiserror::Error)]
+pub enum MediumError {
+    #[error("this machine cannot make a rescue system: {0}")]
+    Unfit(&'static str),
+    #[error("the rescue system needs {}; run: {}", .0.join(", "), install_command(.0).unwrap_or_default())]
+    Uninstalled(Vec<String>),
+    #[error("cannot make the rescue system: {0}")]
+    Failed(String),
+    #[error("interrupted")]
+    Interrupted,
+    #[error(transparent)]
+    Sys(#[from] SysError),
+}
+
+impl MediumError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Unfit(_) => ErrorKind::Usage,
+            Self::Interrupted => ErrorKind::Interrupted,
+            Self::Uninstalled(_) | Self::Failed(_) | Self::Sys(_) => ErrorKind::Failed,
+        }
+    }
+}
+
+/// What this machine makes a rescue system from.
+pub struct Maker {
+    pub release: String,
+    kernel: PathBuf,
+    installer: &'static str,
+}
+
+impl Maker {
+    /// Takes the running kernel, or the newest if an upgrade has removed that. Fails unless `programs` are installed.
+    pub fn find(programs: &[String]) -> Result<Self, MediumError> {
+        if !cfg!(target_arch = "x86_64") || !process::is_root() {
+            return Err(MediumError::Unfit("that needs root, and an x86-64 processor"));
+        }
+        let running = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
+        let installed =
+            Path::new("/lib/modules").read_dir().into_iter().flatten().flatten().filter_map(|entry| {
+                let release =
+                    entry.file_name().into_string().ok().filter(|_| entry.path().join("kernel").exists())?;
+                let places = [format!("/boot/vmlinuz-{release}").into(), entry.path().join("vmlinuz")];
+                let (time, kernel) = places
+                    .into_iter()
+                    .find_map(|path| Some((path.metadata().ok()?.modified().ok()?, path)))?;
+                Some((release == running.trim(), time, release, kernel))
+            });
+        let (.., release, kernel) =
+            installed.max().ok_or(MediumError::Unfit("it has no kernel of its own, as in a container"))?;
+        let installer = INSTALLERS.into_iter().find(|path| Path::new(path).exists());
+        let always = ["cpio", "ip", "sfdisk", "wipefs", "partx"]
+            .into_iter()
+            .chain(programs.iter().map(String::as_str));
+        let lacking = always
+            .filter(|program| find_program(program).is_none())
+            .chain(installer.is_none().then_some("dracut"));
+        match (installer, Vec::from_iter(lacking.map(str::to_owned))) {
+            (Some(installer), lacking) if lacking.is_empty() => Ok(Self { release, kernel, installer }),
+            (_, lacking) => Err(MediumError::Uninstalled(lacking)),
+        }
+    }
+
+    /// Writes `KERNEL` and `INITRD` into the directory `place`.
+    pub fn make(&self, place: &Path, interrupt: &Interrupt) -> Result<(), MediumError> {
+        let script = Invocation::shell(include_str!("system.sh"))
+            .variable("version", &self.release)
+            .variable("kernel", &self.kernel)
+            .variable("installer", self.installer)
+            .variable("program", format!("/proc/{}/exe", std::process::id()))
+            .variable("init", include_str!("init.sh"));
+        run(script, place, interrupt).map(drop)
+    }
+}
+
+/// Makes `image` of the system in `place`, with `overlay`. Returns a sentence for each kind of firmware that cannot start it.
+pub fn write_image(
+    place: &Path,
+    overlay: &Overlay,
+    image: &Path,
+    interrupt: &Interrupt,
+) -> Result<Vec<String>, MediumError> {
+    overlay.append(&place.join(INITRD), &place.join("whole"))?;
+    let said = run(Invocation::shell(include_str!("image.sh")).variable("image", image), place, interrupt)?;
+    Ok(said.lines().map(str::to_owned).collect())
+}
+
+/// Whether the file or disk at `path` has what `write_image` makes.
+pub fn is_image(path: &Path) -> bool {
+    let mut label = [0; 8];
+    File::open(path).is_ok_and(|file| file.read_exact_at(&mut label, LABEL.0).is_ok()) && label == LABEL.1
+}
+
+fn run(script: Invocation, place: &Path, interrupt: &Interrupt) -> Result<String, MediumError> {
+    let mut script = script.without_secrets().variable("PATH", PATH).variable("LC_ALL", "C");
+    script.environment.directory = Some(place.to_owned());
+    match script.run(Input::Nothing, Some(interrupt))? {
+        _ if interrupt.is_set() => Err(MediumError::Interrupted),
+        finished if finished.is_success() => Ok(finished.text()),
+        finished => Err(MediumError::Failed(format!("its script {}", finished.describe()))),
+    }
+}

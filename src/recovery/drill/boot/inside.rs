@@ -1,0 +1,229 @@
+//! Lets a rescue system rebuild the host inside the virtual machine, with the command that a kit which boots runs too.
+//!
+//! The guest gets the repository's keys, but not the way to its store (`channel`). What it reports counts for its own host's jobs only.
+
+use std::fs::File;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use engine::base::error_kind::chain;
+use engine::base::monitor::Event;
+use engine::browse::cat::cat;
+use engine::browse::path::SnapPath;
+use engine::repo::keys::slots::export::export_text;
+use engine::sys::error::SysError;
+use engine::sys::file::{read_bounded, remove_if_present};
+use engine::sys::parallel::lock;
+use engine::sys::{quote, space};
+use engine::text::format;
+use machine::model::storage::content::Content;
+
+use crate::boot_image::overlay::Overlay;
+use crate::boot_image::{INITRD, KEPT, KERNEL, Maker, MediumError};
+use crate::drill::boot::channel::Channel;
+use crate::drill::boot::qemu::{self, CONSOLE, Guest, Hardware, PORTS, REPORT, WHOLE_INITRD};
+use crate::drill::boot::watch::{PACE, tail};
+use crate::drill::boot::{Orders, Rebuilt};
+use crate::drill::error::DrillError;
+use crate::drill::record::Drill;
+use crate::drill::saved::RECORD_MAX_BYTES;
+use crate::plan::error::PlanError;
+use crate::plan::files::{entry_at, reading};
+use crate::plan::forecast::Space;
+use crate::rescue::context::Context;
+use crate::rescue::disks::Original;
+use crate::rescue::disks::run::End;
+use crate::rescue::record::{Rehearsal, Verdict};
+
+/// The rescue system and the repository's index live in memory.
+const MEMORY_MIN_BYTES: u64 = 1536 << 20;
+/// A rebuild takes as long as its data need. It is given up once it has neither used a disk nor said anything for this long.
+const SILENCE: Duration = Duration::from_secs(3600);
+const LAST_LINES: usize = 4;
+
+/// Puts a rescue system into `place`, and says whose it is. The inner error says why there is none.
+pub fn fetch(
+    context: &Context<'_>,
+    original: &Original<'_>,
+    place: &Path,
+) -> Result<Result<&'static str, String>, DrillError> {
+    let (reading, files) = (
+        reading(context.indexed, context.interrupt),
+        [KERNEL, INITRD].map(|name| (format!("{KEPT}/{name}"), place.join(name))),
+    );
+    if original.snapshot.host == context.host
+        && files.iter().all(|(kept, here)| std::fs::copy(kept, here).is_ok())
+    {
+        return Ok(Ok("its rescue system"));
+    }
+    if files.iter().all(|(kept, _)| entry_at(&reading, original.snapshot, kept.as_ref()).is_some()) {
+        for (kept, here) in &files {
+            let mut file = File::create(here).map_err(|error| SysError::at("create", here, error))?;
+            cat(&reading, original.snapshot, &SnapPath::parse(kept.as_bytes())?, &mut file)?;
+        }
+        return Ok(Ok("its rescue system"));
+    }
+    context.monitor.event(Event::Stage("making a rescue system"));
+    match Maker::find(&[]).and_then(|maker| maker.make(place, context.interrupt)) {
+        Err(MediumError::Interrupted) => Err(PlanError::Interrupted.into()),
+        made => Ok(made.map(|()| "a rescue system of the drilling machine").map_err(|error| chain(&error))),
+    }
+}
+
+/// Starts the system that `fetch` has put into `place`.
+pub(super) fn rebuild(
+    context: &Context<'_>,
+    original: &Original<'_>,
+    orders: &Orders<'_>,
+    place: &Path,
+) -> Result<Rebuilt, DrillError> {
+    expect_room(original, place)?;
+    let images: Vec<&PathBuf> = orders.hardware.disks.iter().map(|(image, _)| image).collect();
+    for (image, disk) in images.iter().zip(&orders.disks) {
+        File::create(image)
+            .and_then(|file| file.set_len(disk.size.unwrap_or(0)))
+            .map_err(|error| SysError::at("create", image, error))?;
+    }
+    let mut jobs = original.host(context, &place.to_string_lossy(), None).jobs;
+    overlay(context, &jobs, orders)?.append(&place.join(INITRD), &place.join(WHOLE_INITRD))?;
+    let memory_bytes =
+        orders.limits.memory_bytes.unwrap_or(orders.hardware.memory_bytes.max(MEMORY_MIN_BYTES));
+    let channel = Channel { client: context.indexed.repository().client(), outage: Mutex::default() };
+    let begun = Instant::now();
+    let report = thread::scope(|scope| {
+        let mut guest = Guest::start(
+            &Hardware { is_rescue: true, memory_bytes, ..orders.hardware.clone() },
+            place,
+            context.interrupt,
+        )?;
+        // It has the keys, and QEMU has read it.
+        remove_if_present(&place.join(WHOLE_INITRD))?;
+        for number in 0..PORTS {
+            let (port, channel) = (qemu::connect(place, &qemu::port(number))?, &channel);
+            scope.spawn(move || channel.serve(&port));
+        }
+        attend(context, &mut guest, place)
+    })?;
+    let record = report
+        .lines()
+        .find_map(|line| serde_json::from_str::<Drill>(line.split_once("lifeboat: record ")?.1).ok());
+    let record = record
+        .filter(|record| jobs.iter().all(|job| record.rehearsals.iter().any(|told| told.name == job.name)));
+    let end = match (record, lock(&channel.outage).take()) {
+        (Some(record), outage) if outage.is_none() || record.result < Verdict::Damage => {
+            record.rehearsals.into_iter().for_each(|told| adopt(told, &mut jobs, begun.elapsed()));
+            End::Built
+        }
+        (_, Some(why)) => End::Waiting(format!("the repository could not be read: {why}")),
+        _ => {
+            let console = tail(&place.join(CONSOLE));
+            let lines = Vec::from_iter(console.lines());
+            let why = format!(
+                "the rescue system last said: {}",
+                lines[lines.len().saturating_sub(LAST_LINES)..].join(" ")
+            );
+            let has_begun = images.iter().any(|image| image.metadata().is_ok_and(|found| found.blocks() > 0));
+            if report.contains("ended with 4.") || has_begun && report.contains("ended with 1.") {
+                End::Failed(why)
+            } else {
+                End::Waiting(why)
+            }
+        }
+    };
+    Ok((jobs, end))
+}
+
+fn expect_room(original: &Original<'_>, place: &Path) -> Result<(), DrillError> {
+    let used = original.state.storage.devices.iter().filter_map(|device| match &device.content {
+        Some(Content::FileSystem(fs)) => fs.used_bytes,
+        _ => None,
+    });
+    // One figure counts the holes of sparse files, and the other what was excluded.
+    let saved = original.jobs.iter().map(|job| job.newest.statistics.total_bytes);
+    let needed_bytes = used.fold(0, u64::saturating_add).min(saved.fold(0, u64::saturating_add));
+    let free_bytes = space::free(place)?.bytes;
+    let space = Space {
+        place: place.display().to_string(),
+        needed_bytes,
+        free_bytes,
+        needed_inodes: 0,
+        free_inodes: None,
+        fits: false,
+    };
+    if needed_bytes > free_bytes {
+        Err(DrillError::Room { name: original.name.to_owned(), space })
+    } else {
+        Ok(())
+    }
+}
+
+fn overlay(context: &Context<'_>, jobs: &[Rehearsal], orders: &Orders<'_>) -> Result<Overlay, DrillError> {
+    let (repository, mut overlay) = (context.indexed.repository(), Overlay::default());
+    let keys = export_text(repository.keyring(), repository.config())
+        .map_err(|error| DrillError::Unfit(chain(&error)))?;
+    overlay.file("root/keys", keys.expose());
+    overlay.file("usr/local/bin/ssh", include_str!("relay.sh"));
+    let mut words = vec![format!("--then={}", orders.probe)];
+    words.extend(context.safeguards.trusts_removed_keys.then(|| "--trusted".into()));
+    words.extend(orders.limits.before.map(|time| format!("--before={}", format::rfc3339(time))));
+    words.extend(
+        (0..orders.disks.len())
+            .flat_map(|number| ["to-disk", "confirm"].map(|flag| format!("--{flag}=drill{number}"))),
+    );
+    words.extend(orders.cards.iter().map(|card| format!("--card={}={}", card.name, card.mac)));
+    for (number, (name, passphrase)) in orders.passphrases.iter().enumerate() {
+        overlay.file(&format!("root/secret{number}"), passphrase.expose());
+        words.push(format!("--secret={name}=/root/secret{number}"));
+    }
+    words.push("--".into());
+    words.extend(jobs.iter().map(|job| job.name.clone()));
+    let words = Vec::from_iter(words.iter().map(|word| quote::script(word))).join(" ");
+    overlay.file("task", format!("set -- {words}\n{}", include_str!("task.sh")));
+    Ok(overlay)
+}
+
+/// Shows what the guest says until it has ended or is given up. Returns its report.
+fn attend(context: &Context<'_>, guest: &mut Guest, place: &Path) -> Result<String, DrillError> {
+    let (mut shown, mut moved) = (String::new(), (Instant::now(), 0));
+    loop {
+        thread::sleep(PACE);
+        if context.interrupt.is_set() {
+            return Err(PlanError::Interrupted.into());
+        }
+        let report =
+            String::from_utf8_lossy(&read_bounded(&place.join(REPORT), RECORD_MAX_BYTES)?).into_owned();
+        let (console, traffic) = (tail(&place.join(CONSOLE)), guest.disk_traffic_bytes()?);
+        console.lines().filter(|line| !shown.contains(line)).for_each(|line| context.operator.note(line));
+        if console != shown || traffic != moved.1 {
+            (shown, moved) = (console, (Instant::now(), traffic));
+        }
+        let has_ended =
+            report.lines().any(|line| line.starts_with("lifeboat: ended with") && line.ends_with('.'));
+        if has_ended || guest.is_off()? || shown.contains("Kernel panic") || moved.0.elapsed() > SILENCE {
+            return Ok(report);
+        }
+    }
+}
+
+/// Takes over what the guest has `told` of one of `jobs`. Times and objectives are the drill's own.
+fn adopt(mut told: Rehearsal, jobs: &mut [Rehearsal], took: Duration) {
+    let Some(job) = jobs.iter_mut().find(|job| job.name == told.name) else { return };
+    told.findings.retain(|finding| finding.verdict != Verdict::ObjectiveMissed);
+    told.snapshots.retain(|tested| job.snapshots.iter().any(|own| own.host == tested.host));
+    let Rehearsal { snapshots, checks, compared, not_compared, not_backed_up, findings, .. } = told;
+    let (rto_seconds, machine_seconds) = (took.as_secs_f64(), took.as_secs_f64());
+    *job = Rehearsal {
+        snapshots,
+        checks,
+        compared,
+        not_compared,
+        not_backed_up,
+        findings,
+        rto_seconds,
+        machine_seconds,
+        ..job.clone()
+    };
+}

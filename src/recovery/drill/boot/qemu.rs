@@ -1,0 +1,292 @@
+//! A virtual machine in QEMU, whose network cards lead nowhere, and which is controlled through its monitor (QMP).
+//!
+//! Its first serial port is the console, and the second takes the report of the probe. Both go to files.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use engine::base::monitor::Interrupt;
+use engine::sys::child::Ending;
+use engine::sys::command::{Input, Invocation};
+use engine::sys::dialogue::Dialogue;
+use engine::sys::error::SysError;
+use engine::sys::file::{atomic_write, read_bounded};
+use engine::sys::process;
+use machine::programs::find_program;
+use serde_json::{Value, json};
+
+use crate::boot_image::KERNEL;
+use crate::drill::error::DrillError;
+use crate::plan::packages::UEFI_FIRMWARE;
+
+const PROGRAM: &str = "qemu-system-x86_64";
+/// Where Red Hat has it.
+const OTHER_PROGRAM: &str = "/usr/libexec/qemu-kvm";
+/// How often a rescue system can connect to the repository.
+pub const PORTS: usize = 12;
+/// Files in the machine's directory.
+pub const CONSOLE: &str = "console.txt";
+pub const KEYBOARD: &str = "console.socket";
+pub const REPORT: &str = "report.txt";
+pub const WHOLE_INITRD: &str = "initrd.whole";
+const SCREEN: &str = "screen.png";
+
+const SCREEN_MAX_BYTES: u64 = 2 << 20;
+const MEMORY_MIN_BYTES: u64 = 1 << 30;
+const PROCESSORS_MAX: usize = 4;
+/// The code of OVMF, as distributions install it. Its variables are in the same place, with `VARS` for `CODE`.
+const OVMF: [&str; 5] = [
+    "/usr/share/OVMF/OVMF_CODE_4M.fd",
+    "/usr/share/OVMF/OVMF_CODE.fd",
+    "/usr/share/edk2/ovmf/OVMF_CODE.fd",
+    "/usr/share/edk2/x64/OVMF_CODE.4m.fd",
+    "/usr/share/edk2/x64/OVMF_CODE.fd",
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Bus {
+    Virtio,
+    Sata,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Hardware {
+    /// Raw images, in the order in which the firmware tries them. The machine writes to them.
+    pub disks: Vec<(PathBuf, Bus)>,
+    /// The hardware addresses of its network cards.
+    pub cards: Vec<String>,
+    /// Whether it starts the rescue system in its directory, and has the ports to the repository.
+    pub is_rescue: bool,
+    pub is_uefi: bool,
+    pub memory_bytes: u64,
+}
+
+/// As much as the original had, but no more than half of what is free here.
+pub fn memory_for(original_bytes: u64) -> u64 {
+    let info = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
+    let free = info
+        .lines()
+        .find_map(|line| line.strip_prefix("MemAvailable:")?.split_whitespace().next()?.parse().ok());
+    original_bytes.min(free.unwrap_or(0u64) * 1024 / 2).max(MEMORY_MIN_BYTES)
+}
+
+pub fn program() -> Option<PathBuf> {
+    find_program(PROGRAM).or_else(|| find_program(OTHER_PROGRAM))
+}
+
+/// The socket of a port to the repository.
+pub fn port(number: usize) -> String {
+    format!("port{number}.socket")
+}
+
+/// Connects to the machine's socket `name`. The path of a socket must be short, and `place` may not be.
+pub fn connect(place: &Path, name: &str) -> Result<UnixStream, DrillError> {
+    File::open(place)
+        .and_then(|place| UnixStream::connect(format!("/proc/self/fd/{}/{name}", place.as_raw_fd())))
+        .map_err(failed)
+}
+
+fn firmware() -> Option<&'static str> {
+    OVMF.into_iter().find(|code| Path::new(code).exists())
+}
+
+impl Hardware {
+    /// What this machine lacks to run it.
+    pub fn uninstalled(&self) -> Vec<String> {
+        let programs = [(PROGRAM, program()), ("setpriv", find_program("setpriv"))]
+            .into_iter()
+            .filter_map(|(name, found)| found.is_none().then_some(name));
+        programs
+            .chain((self.is_uefi && firmware().is_none()).then_some(UEFI_FIRMWARE))
+            .map(str::to_owned)
+            .collect()
+    }
+
+    fn words(&self, has_kvm: bool) -> Vec<String> {
+        // Without graphics, the BIOS and the boot loader write to the serial console as well.
+        let mut line = format!(
+            "{} -machine q35,graphics=off -m {}M -smp {} -device VGA -device virtio-rng-pci -qmp stdio -no-shutdown \
+             -chardev socket,id=console,path={KEYBOARD},server=on,wait=off,logfile={CONSOLE} -serial chardev:console \
+             -serial file:{REPORT}",
+            bare(has_kvm),
+            self.memory_bytes >> 20,
+            // Emulated processors spin while one of them waits for a core.
+            (process::cpus() / if has_kvm { 1 } else { 2 }).clamp(1, PROCESSORS_MAX),
+        );
+        if let Some(code) = firmware().filter(|_| self.is_uefi) {
+            line += &format!(" -drive if=pflash,format=raw,readonly=on,file={code}");
+            line +=
+                &format!(" -drive if=pflash,format=raw,snapshot=on,file={}", code.replace("CODE", "VARS"));
+        }
+        for mac in &self.cards {
+            line += &format!(" -device virtio-net-pci,mac={mac},romfile=");
+        }
+        if self.is_rescue {
+            line += &format!(
+                " -no-reboot -kernel {KERNEL} -initrd {WHOLE_INITRD} -device virtio-serial-pci,addr=0x1e"
+            );
+            for name in (0..PORTS).map(port) {
+                line += &format!(
+                    " -chardev socket,id={name},path={name},server=on,wait=off -device virtserialport,chardev={name}"
+                );
+            }
+        }
+        let mut words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
+        // Everything in there runs as root, so hardening would only cost time.
+        words.extend(
+            self.is_rescue
+                .then(|| {
+                    [
+                        "-append".into(),
+                        "console=ttyS0,115200 quiet mitigations=off norandmaps init_on_alloc=0".into(),
+                    ]
+                })
+                .into_iter()
+                .flatten(),
+        );
+        for (number, (image, bus)) in self.disks.iter().enumerate() {
+            let file = image.to_string_lossy().replace(',', ",,");
+            words.extend(["-drive".into(), format!("if=none,id=d{number},format=raw,cache=unsafe,discard=unmap,detect-zeroes=unmap,file={file}")]);
+            let device = match bus {
+                Bus::Virtio => "virtio-blk-pci".to_owned(),
+                Bus::Sata => {
+                    words.extend(["-device".into(), format!("ahci,id=sata{number}")]);
+                    format!("ide-hd,bus=sata{number}.0")
+                }
+            };
+            words.extend([
+                "-device".into(),
+                format!("{device},drive=d{number},serial=drill{number},bootindex={}", number + 1),
+            ]);
+        }
+        words
+    }
+}
+
+/// The options of a machine that has nothing but a processor.
+fn bare(has_kvm: bool) -> String {
+    // Those three features are slow to emulate.
+    let processor =
+        if has_kvm { "-accel kvm -cpu host" } else { "-accel tcg -cpu max,la57=off,erms=off,smap=off" };
+    format!("-no-user-config -nodefaults -nic none -display none {processor}")
+}
+
+/// QEMU with `words`, in the directory `place`. It ends when we do, even if we are killed.
+fn invocation(words: Vec<String>, place: &Path) -> Invocation {
+    let program = program().unwrap_or(PROGRAM.into()).display().to_string();
+    let before = ["--pdeathsig".to_owned(), "KILL".to_owned(), program];
+    let mut invocation = Invocation::new("setpriv", before.into_iter().chain(words)).without_secrets();
+    invocation.environment.directory = Some(place.to_owned());
+    invocation.variable("TMPDIR", place)
+}
+
+/// /dev/kvm may exist and not work, as in some virtual machines. So a boot sector is run, which ends QEMU with 33.
+fn has_kvm(place: &Path) -> bool {
+    let mut sector = [0; 512];
+    sector[..7].copy_from_slice(b"\xb0\x10\xba\x01\x05\xee\xf4");
+    sector[510..].copy_from_slice(b"\x55\xaa");
+    let line = bare(true)
+        + " -m 64 -device isa-debug-exit,iobase=0x501,iosize=1 -drive file=sector,format=raw,if=virtio";
+    let trial =
+        invocation(line.split(' ').map(str::to_owned).collect(), place).within(Duration::from_secs(10));
+    Path::new("/dev/kvm").exists()
+        && std::fs::read_to_string("/proc/cpuinfo").is_ok_and(|text| can_virtualize(&text))
+        && atomic_write(&place.join("sector"), &sector).is_ok()
+        && trial.run(Input::Nothing, None).is_ok_and(|finished| finished.ending == Ending::Exited(33))
+}
+
+/// Without the processor's help, KVM (as PVM) may run a boot sector, but no ordinary kernel.
+fn can_virtualize(cpuinfo: &str) -> bool {
+    cpuinfo.split_whitespace().any(|flag| ["vmx", "svm"].contains(&flag))
+}
+
+/// A running machine. Dropping it switches it off.
+pub struct Guest {
+    monitor: Dialogue,
+    place: PathBuf,
+    pub has_kvm: bool,
+}
+
+impl Guest {
+    pub fn start(hardware: &Hardware, place: &Path, interrupt: &Interrupt) -> Result<Self, DrillError> {
+        let has_kvm = has_kvm(place);
+        let monitor = Dialogue::start(&invocation(hardware.words(has_kvm), place), interrupt)?;
+        let mut guest = Self { monitor, place: place.to_owned(), has_kvm };
+        // If QEMU does not start, this has its reason.
+        guest.monitor.line().map_err(failed)?;
+        guest.ask("qmp_capabilities", json!({}))?;
+        Ok(guest)
+    }
+
+    /// The answer to a command; null if QEMU refuses it.
+    fn ask(&mut self, command: &str, arguments: Value) -> Result<Value, DrillError> {
+        self.monitor
+            .say(&format!("{}\n", json!({"execute": command, "arguments": arguments})))
+            .map_err(failed)?;
+        loop {
+            let mut answer: Value =
+                serde_json::from_str(&self.monitor.line().map_err(failed)?).unwrap_or_default();
+            if answer.get("return").or(answer.get("error")).is_some() {
+                return Ok(answer["return"].take());
+            }
+        }
+    }
+
+    /// Fails if the machine was stopped because there is no room for what it writes.
+    pub fn is_off(&mut self) -> Result<bool, DrillError> {
+        match self.ask("query-status", json!({}))?["status"].as_str() {
+            Some("io-error") => Err(DrillError::Unfit(
+                "there is no room for what the started machine writes; name another --dir".into(),
+            )),
+            state => Ok(state == Some("shutdown")),
+        }
+    }
+
+    /// What the machine has read from its disks and written to them.
+    pub fn disk_traffic_bytes(&mut self) -> Result<u64, DrillError> {
+        let disks = self.ask("query-blockstats", json!({}))?;
+        let both = |disk: &Value| ["rd_bytes", "wr_bytes"].map(|name| disk["stats"][name].as_u64());
+        Ok(disks.as_array().into_iter().flatten().flat_map(both).flatten().sum())
+    }
+
+    pub fn press_power_button(&mut self) -> Result<(), DrillError> {
+        self.ask("system_powerdown", json!({})).map(drop)
+    }
+
+    /// The screen as a PNG; `None` from a QEMU before 7.1.
+    pub fn screen(&mut self) -> Result<Option<Vec<u8>>, DrillError> {
+        self.ask("screendump", json!({"filename": SCREEN, "format": "png"}))?;
+        Ok(read_bounded(&self.place.join(SCREEN), SCREEN_MAX_BYTES).ok())
+    }
+}
+
+fn failed(error: io::Error) -> DrillError {
+    SysError::new("run", PROGRAM.as_bytes(), error).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_machine_has_its_images_and_nothing_else_of_this_one() {
+        let disks = vec![("/a,b/0".into(), Bus::Sata), ("/c d/1".into(), Bus::Virtio)];
+        let words = Hardware {
+            disks,
+            cards: vec!["52:54:00:00:00:01".into()],
+            is_rescue: true,
+            ..Hardware::default()
+        }
+        .words(false);
+        assert!(
+            words.join(" ").contains("-nodefaults -nic none")
+                && !words.iter().any(|word| word.contains("netdev") || word == "-net")
+        );
+        let files: Vec<&str> = words.iter().filter_map(|word| Some(word.split_once(",file=")?.1)).collect();
+        assert_eq!(files, ["/a,,b/0", "/c d/1"]);
+    }
+}

@@ -1,0 +1,208 @@
+//! Watches a starting machine until it is up, has failed, or has had its time.
+//!
+//! A machine with the probe says when it is up. Any other is up if it shuts down at the power button, which neither
+//! firmware, boot loader nor an emergency shell answers, or if it asks for a login on its serial console.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
+use std::path::Path;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use engine::base::monitor::Interrupt;
+use engine::base::secret::SecretText;
+use engine::text::format;
+
+use crate::drill::boot::Limits;
+use crate::drill::boot::probe::Told;
+use crate::drill::boot::qemu::{CONSOLE, Guest, Hardware, KEYBOARD, REPORT, connect};
+use crate::drill::error::DrillError;
+use crate::plan::error::PlanError;
+use crate::rescue::record::Boot;
+
+pub const PACE: Duration = Duration::from_secs(1);
+/// The time to come up, with KVM and without.
+const LIMITS: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(1800));
+/// How long the screen must show nothing new before the power button is pressed.
+const STILL: Duration = Duration::from_secs(20);
+/// How much of the end of the console, and of the probe's report, is read.
+const TAIL_BYTES: u64 = 64 << 10;
+/// What a console says when the boot will not go on by itself.
+const DEAD_ENDS: [&str; 9] = [
+    "Kernel panic - not syncing",
+    "(initramfs)",
+    "Entering emergency mode",
+    "You are in emergency mode",
+    "grub rescue>",
+    "grub>",
+    "error: you need to load the kernel first",
+    "No bootable",
+    "UEFI Interactive Shell",
+];
+
+fn asks_for_login(console: &str) -> bool {
+    console.lines().any(|line| line.contains(" login:") && !line.contains("Last login:"))
+        && !DEAD_ENDS.iter().any(|end| console.contains(end))
+}
+
+pub struct Seen {
+    pub boot: Boot,
+    /// Why the machine is not up.
+    pub failure: Option<String>,
+    /// What the probe has reported, if the machine is up.
+    pub told: Option<Told>,
+}
+
+struct Watch<'a> {
+    guest: Guest,
+    place: &'a Path,
+    begun: Instant,
+    /// The hashes of all that the screen has shown, so that a blinking cursor is nothing new.
+    frames: BTreeSet<[u8; 32]>,
+    changed: Instant,
+    screen: Option<Vec<u8>>,
+    /// When the screen had come to rest before the power button was last pressed, and what it showed.
+    pressed: Option<(Instant, Option<Vec<u8>>)>,
+    /// The length of the console when a passphrase was last typed, and how many were.
+    typed: (usize, usize),
+}
+
+/// Starts the machine with its files in `place`. It is given the `passphrases` in turn when it asks for one.
+pub fn boot(
+    hardware: &Hardware,
+    place: &Path,
+    (has_probe, passphrases): (bool, &[&SecretText]),
+    limits: &Limits,
+    interrupt: &Interrupt,
+) -> Result<Seen, DrillError> {
+    let (guest, begun) = (Guest::start(hardware, place, interrupt)?, Instant::now());
+    let limit = limits.time.unwrap_or(if guest.has_kvm { LIMITS.0 } else { LIMITS.1 });
+    let frames = BTreeSet::new();
+    let mut watch =
+        Watch { guest, place, begun, frames, changed: begun, screen: None, pressed: None, typed: (0, 0) };
+    let mut up = None;
+    let result = loop {
+        sleep(PACE);
+        if interrupt.is_set() {
+            return Err(PlanError::Interrupted.into());
+        }
+        let (console, told) = (tail(&place.join(CONSOLE)), Told::parse(&tail(&place.join(REPORT))));
+        up = up.or(told.as_ref().map(|_| Instant::now()));
+        if watch.guest.is_off()? {
+            let Some((at, screen)) = watch.pressed.take() else {
+                break Err("it has switched itself off".to_owned());
+            };
+            (up, watch.screen) = (Some(at), screen);
+            break Ok("it has shut down at the power button");
+        }
+        watch.look(!has_probe)?;
+        match (told, up) {
+            (Some(told), Some(up)) if told.is_whole || up.elapsed() > limit => {
+                break Ok("systemd has finished its start");
+            }
+            (Some(_), _) => continue,
+            _ if !has_probe && asks_for_login(&console) => break Ok("it asks for a login"),
+            _ => watch.answer(&console, passphrases),
+        }
+        if let Some(line) = console.lines().find(|line| DEAD_ENDS.iter().any(|end| line.contains(end))) {
+            break Err(format!("its console says: {}", line.trim()));
+        }
+        if begun.elapsed() > limit {
+            let last = console.lines().last().unwrap_or("nothing");
+            break Err(format!("it was given {}; its console last said: {last}", format::duration(limit)));
+        }
+    };
+    let boot = Boot {
+        firmware: if hardware.is_uefi { "UEFI" } else { "BIOS" }.into(),
+        has_kvm: watch.guest.has_kvm,
+        sign: result.as_ref().ok().map(|sign| (*sign).to_owned()),
+        seconds: (up.unwrap_or_else(Instant::now) - watch.begun).as_secs_f64(),
+        console: passphrases
+            .iter()
+            .fold(tail(&place.join(CONSOLE)), |text, one| text.replace(one.expose(), "(a secret)")),
+        screen: watch.screen.as_ref().map(|png| BASE64.encode(png)),
+        ..Boot::default()
+    };
+    Ok(Seen { boot, told: Told::parse(&tail(&place.join(REPORT))), failure: result.err() })
+}
+
+impl Watch<'_> {
+    /// Takes a picture, and presses the power button if that is wanted and the screen has come to rest.
+    fn look(&mut self, may_press: bool) -> Result<(), DrillError> {
+        self.screen = self.guest.screen()?;
+        let console = self.place.join(CONSOLE).metadata().map_or(0, |file| file.len()).to_le_bytes();
+        let frame = blake3::Hasher::new()
+            .update(&console)
+            .update(self.screen.as_deref().unwrap_or_default())
+            .finalize();
+        if self.frames.insert(frame.into()) {
+            self.changed = Instant::now();
+        } else if may_press && self.changed.elapsed() > STILL {
+            self.pressed = Some((self.changed, self.screen.clone()));
+            self.changed = Instant::now();
+            self.guest.press_power_button()?;
+        }
+        Ok(())
+    }
+
+    fn answer(&mut self, console: &str, passphrases: &[&SecretText]) {
+        let last = console.lines().last().unwrap_or_default().to_lowercase();
+        let asks = ["unlock disk", "enter passphrase"].iter().any(|prompt| last.contains(prompt));
+        if !asks || passphrases.is_empty() || console.len() == self.typed.0 {
+            return;
+        }
+        let line = format!("{}\n", passphrases[self.typed.1 % passphrases.len()].expose());
+        if connect(self.place, KEYBOARD)
+            .is_ok_and(|mut keyboard| keyboard.write_all(line.as_bytes()).map(|()| sleep(PACE)).is_ok())
+        {
+            self.typed = (tail(&self.place.join(CONSOLE)).len(), self.typed.1 + 1);
+        }
+    }
+}
+
+/// The end of what a serial port has written to `file`, as plain lines.
+pub fn tail(file: &Path) -> String {
+    let mut bytes = Vec::new();
+    // A port that has written nothing may have no file.
+    let _ = File::open(file).and_then(|mut file| {
+        file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
+        file.take(TAIL_BYTES).read_to_end(&mut bytes)
+    });
+    plain(&String::from_utf8_lossy(&bytes))
+}
+
+/// `text` without a terminal's control sequences, and without empty lines.
+fn plain(text: &str) -> String {
+    let (mut plain, mut letters) = (String::new(), text.chars());
+    while let Some(letter) = letters.next() {
+        match letter {
+            '\x1b' if letters.next() == Some('[') => {
+                // A move of the cursor begins a line.
+                plain.extend((letters.find(|last| ('@'..='~').contains(last)) == Some('H')).then_some('\n'));
+            }
+            '\r' | '\n' => plain.push('\n'),
+            _ => plain.extend((!letter.is_control()).then_some(letter)),
+        }
+    }
+    plain.lines().map(str::trim_end).filter(|line| !line.is_empty()).flat_map(|line| [line, "\n"]).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_a_prompt_on_a_living_machine_counts() {
+        let consoles =
+            ["web1 login: [5.1] late", "Last login: Mon", "web1 login:\nKernel panic - not syncing"];
+        assert_eq!(consoles.map(super::asks_for_login), [true, false, false]);
+    }
+
+    #[test]
+    fn a_console_is_read_without_its_colours_and_moves() {
+        let text =
+            "\x1bc\x1b[2JGRUB\x1b[3;1HBooting\r\n\r\n[\x1b[0;32m  OK  \x1b[0m] Started\x07\r\nweb1 login: ";
+        assert_eq!(super::plain(text), "GRUB\nBooting\n[  OK  ] Started\nweb1 login:\n");
+    }
+}

@@ -1,0 +1,53 @@
+//! Errors that end a drill, or prevent its evidence from being read. Findings of a drill are not errors.
+
+use engine::base::error_kind::ErrorKind;
+use engine::browse::error::BrowseError;
+use engine::store::error::StoreError;
+use engine::sys::error::SysError;
+use engine::sys::lock::LockError;
+
+use crate::plan::error::PlanError;
+use crate::plan::forecast::Space;
+use crate::rescue::error::RescueError;
+
+#[derive(Debug, thiserror::Error)]
+pub enum DrillError {
+    /// Another drill on this machine uses the sandbox's directory.
+    #[error("another drill is running on this machine")]
+    Busy(#[source] LockError),
+    #[error(transparent)]
+    Rescue(#[from] RescueError),
+    #[error(transparent)]
+    Sys(#[from] SysError),
+    #[error(transparent)]
+    Plan(#[from] PlanError),
+    #[error(transparent)]
+    Browse(#[from] BrowseError),
+    #[error("cannot read a snapshot's record again")]
+    Store(#[source] StoreError),
+    #[error("there is no room for {name}: {}", space.describe())]
+    Room { name: String, space: Space },
+    /// A file is not the signed record of a drill.
+    #[error("{name} is not valid evidence: {why}")]
+    Forged { name: String, why: String },
+    #[error("cannot encode the record of the drill")]
+    Encode(#[source] serde_json::Error),
+    #[error("{0}")]
+    Unfit(String),
+}
+
+impl DrillError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            DrillError::Busy(error) => error.kind(),
+            DrillError::Rescue(error) => error.kind(),
+            DrillError::Sys(error) => error.kind(),
+            DrillError::Plan(error) => error.kind(),
+            DrillError::Browse(error) => error.kind(),
+            DrillError::Store(error) => error.kind(),
+            DrillError::Room { .. } | DrillError::Encode(_) => ErrorKind::Failed,
+            DrillError::Forged { .. } => ErrorKind::Damage,
+            DrillError::Unfit(_) => ErrorKind::Usage,
+        }
+    }
+}

@@ -1,0 +1,197 @@
+//! The result of each database of a compose project in a drill.
+//!
+//! SQLite files are checked as they were restored, before a service can replace a damaged one, and whether or not the copy
+//! starts. A server reads its own files in a step of the plan, which waits for no other service to succeed. The data of
+//! every other service are listed as not checked, so no engine has to be known in order to be named.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use database::sqlite::integrity;
+use engine::base::check::{CheckRecord, CheckResult};
+use engine::base::monitor::Interrupt;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::{Attachment, dumps_in_instant};
+use engine::repo::tree::live_servers::Family;
+use engine::sys::exact_path::bytes_of;
+use engine::text::escape;
+use machine::action::task::Cause;
+use machine::container::record::{Record, outermost};
+use machine::model::containers::Container;
+
+use crate::plan::apply::record::{RunRecord, StepState};
+use crate::plan::files::below;
+use crate::rescue::record::Rehearsal;
+
+/// The name of the component in which the server of `container` reads its files.
+pub fn component_of(container: &Container) -> String {
+    format!("read-{}", container.service())
+}
+
+/// What a service keeps in its directories, as far as that is known. A later one outweighs an earlier one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Contents {
+    Unknown,
+    /// SQLite files, which have results of their own.
+    SqliteFiles,
+    /// The files of a server that cannot be asked to read them.
+    OtherServer,
+    /// The files of PostgreSQL, MariaDB or MySQL.
+    SqlServer,
+    /// Whatever it is, a rescue loads a dump instead, which has a result of its own.
+    Dumped,
+}
+
+/// A service that writes to files of the snapshot. Paths are those of the original.
+struct Service {
+    subject: String,
+    component: String,
+    directories: Vec<PathBuf>,
+    contents: Contents,
+    /// False if it did not run at the backup, so that a recovery does not start it.
+    is_wanted: bool,
+}
+
+pub struct Databases {
+    /// The sandbox.
+    root: String,
+    directories: Vec<PathBuf>,
+    /// The files that a rescue replaces by their dumps.
+    replaced: BTreeSet<PathBuf>,
+    services: Vec<Service>,
+}
+
+impl Databases {
+    /// `record` has one container for each service.
+    pub fn of(record: &Record, snapshot: &Snapshot, root: &str) -> Self {
+        let instant = dumps_in_instant(&snapshot.attachments).unwrap_or_default();
+        let loaded = || snapshot.attachments.iter().filter(|dump| !instant.contains(&dump.name.as_str()));
+        let file_of = |dump: &Attachment| {
+            dump.engine()?.is_file().then(|| dump.details.get("path").map(PathBuf::from))?
+        };
+        let service = |container: &Container| {
+            let dumps = loaded().filter(|dump| dump.details.get("container") == Some(&container.name));
+            let contents = dumps.filter_map(Attachment::engine).map(|engine| match () {
+                () if engine.is_base_backup() => Contents::SqlServer,
+                () if engine.is_file() => Contents::SqliteFiles,
+                () => Contents::Dumped,
+            });
+            Service {
+                subject: format!("the data of {} ({})", container.service(), container.image),
+                component: component_of(container),
+                directories: record.written_by(container).collect(),
+                contents: contents.max().unwrap_or(Contents::Unknown),
+                is_wanted: record.wanted().any(|one| one.name == container.name),
+            }
+        };
+        Self {
+            root: root.to_owned(),
+            directories: outermost(
+                record.mounted().filter(|path| record.saves(path) && !record.is_common(path)),
+            ),
+            replaced: loaded().filter_map(file_of).collect(),
+            services: record
+                .containers
+                .iter()
+                .map(service)
+                .filter(|one| !one.directories.is_empty())
+                .collect(),
+        }
+    }
+
+    /// Checks every SQLite file among the restored data, and finds the files of servers.
+    pub fn check_files(&mut self, interrupt: &Interrupt, rehearsal: &mut Rehearsal) {
+        let Ok(root) = Path::new(&self.root).canonicalize() else { return };
+        let mut open = self.directories.clone();
+        // A link in the snapshot could lead to this machine's own files.
+        open.retain(|path| below(&self.root, path).canonicalize().is_ok_and(|real| real.starts_with(&root)));
+        while let Some(path) = open.pop().filter(|_| !interrupt.is_set()) {
+            let result = match self.visit(&path, &mut open, interrupt) {
+                Ok(None) => continue,
+                // SQLite removes a journal once it has applied it.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                Err(error) => CheckResult::not_checked(error.to_string()),
+                Ok(Some(CheckResult::Failed { why })) => {
+                    let name = escape::path(path.file_name().unwrap_or_default());
+                    CheckResult::failed(format!("{name} is damaged: {why}"))
+                }
+                Ok(Some(result)) => result,
+            };
+            note(escape::path(&path), result, rehearsal);
+        }
+    }
+
+    /// The result for `path`, if it is a SQLite file. The entries of a directory are added to `open`.
+    fn visit(
+        &mut self,
+        path: &Path,
+        open: &mut Vec<PathBuf>,
+        interrupt: &Interrupt,
+    ) -> io::Result<Option<CheckResult>> {
+        let restored = below(&self.root, path);
+        let found = fs::symlink_metadata(&restored)?;
+        if found.is_dir() {
+            let names: BTreeSet<PathBuf> = fs::read_dir(&restored)?
+                .map(|entry| Ok(entry?.file_name().into()))
+                .collect::<io::Result<_>>()?;
+            match Family::stored_in(|mark| names.iter().any(|name| bytes_of(name) == mark)) {
+                Some(Family::Postgres | Family::Mysql) => self.attribute(path, Contents::SqlServer),
+                Some(_) => self.attribute(path, Contents::OtherServer),
+                None => {}
+            }
+            open.extend(names.iter().rev().map(|name| path.join(name)));
+        }
+        let is_used = found.is_file() && !self.replaced.contains(path);
+        let result = is_used.then(|| integrity::check(&restored, found.len(), interrupt)).flatten();
+        if result.is_some() {
+            self.attribute(path, Contents::SqliteFiles);
+        }
+        Ok(result)
+    }
+
+    /// Notes `contents` at `path` for the services that mount the nearest directory above it.
+    fn attribute(&mut self, path: &Path, contents: Contents) {
+        let nearness = |service: &Service| {
+            service.directories.iter().filter(|own| path.starts_with(own)).map(|own| own.iter().count()).max()
+        };
+        let nearest = self.services.iter().filter_map(nearness).max();
+        for service in self.services.iter_mut().filter(|one| nearest.is_some() && nearness(one) == nearest) {
+            service.contents = service.contents.max(contents);
+        }
+    }
+
+    /// The components of the services that have turned out to have no server's files.
+    pub fn needless_components(&self) -> impl Iterator<Item = &String> {
+        self.services.iter().filter(|one| one.contents != Contents::SqlServer).map(|one| &one.component)
+    }
+
+    /// Adds the result of each service, after the plan's `run`.
+    pub fn judge(&self, run: Option<&RunRecord>, rehearsal: &mut Rehearsal) {
+        for service in &self.services {
+            let step = run.and_then(|run| run.steps.iter().find(|step| step.component == service.component));
+            let why = step.and_then(|step| step.why.clone()).unwrap_or_default();
+            let result = match (service.contents, step.map(|step| (step.state, step.cause))) {
+                (Contents::SqliteFiles | Contents::Dumped, _) => continue,
+                (Contents::Unknown | Contents::OtherServer, Some(_)) => {
+                    CheckResult::not_checked(if service.is_wanted {
+                        "it only had to start"
+                    } else {
+                        "it was not started"
+                    })
+                }
+                (_, Some((StepState::Done, _))) => CheckResult::Passed,
+                (_, Some((StepState::Failed, Some(Cause::NotChecked)))) => CheckResult::not_checked(why),
+                (_, Some((StepState::Failed, _))) => CheckResult::failed(why),
+                _ => CheckResult::not_checked("it was not started"),
+            };
+            note(service.subject.clone(), result, rehearsal);
+        }
+    }
+}
+
+/// Whatever has kept a copy from starting is a finding of its own, so no database is required.
+fn note(subject: String, result: CheckResult, rehearsal: &mut Rehearsal) {
+    rehearsal.intact.extend((result == CheckResult::Passed).then(|| subject.clone()));
+    rehearsal.record(CheckRecord::optional(subject, result));
+}

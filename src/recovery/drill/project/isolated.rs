@@ -1,0 +1,295 @@
+//! The compose file of a project's copy, which neither the original nor anybody else can notice.
+//!
+//! It is built from a list of allowed keys. Every mount lies in the sandbox, and every network is new and internal. There
+//! are no ports, labels, devices, sockets, namespaces of the machine or added privileges. Variables and mounts come from
+//! the recorded containers, and the rest from the resolved file, if the snapshot has one.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use machine::container::compose::{SANDBOX, holds_data};
+use machine::container::record::Record;
+use machine::model::containers::Container;
+use serde_json::{Map, Value, json};
+use yaml_rust2::Yaml;
+
+use crate::plan::files::below;
+use crate::rescue::project::steps::Steps;
+
+/// The keys of a service that reach nothing outside its container.
+const ALLOWED: [&str; 19] = [
+    "command",
+    "domainname",
+    "entrypoint",
+    "extra_hosts",
+    "group_add",
+    "healthcheck",
+    "hostname",
+    "init",
+    "mem_limit",
+    "platform",
+    "read_only",
+    "shm_size",
+    "stdin_open",
+    "stop_signal",
+    "tmpfs",
+    "tty",
+    "ulimits",
+    "user",
+    "working_dir",
+];
+/// Files of this machine that tell only its time zone.
+const CLOCK: [&str; 2] = ["/etc/localtime", "/etc/timezone"];
+/// The capabilities that every container has unless they are dropped.
+const USUAL: [&str; 14] = [
+    "AUDIT_WRITE",
+    "CHOWN",
+    "DAC_OVERRIDE",
+    "FOWNER",
+    "FSETID",
+    "KILL",
+    "MKNOD",
+    "NET_BIND_SERVICE",
+    "NET_RAW",
+    "SETFCAP",
+    "SETGID",
+    "SETPCAP",
+    "SETUID",
+    "SYS_CHROOT",
+];
+
+pub struct Sandbox<'a> {
+    pub root: &'a str,
+    /// Marks the copy's containers and networks.
+    pub label: &'a str,
+    /// Whether the sandbox has this path of the original.
+    pub is_there: &'a dyn Fn(&PathBuf) -> bool,
+    pub is_podman: bool,
+}
+
+#[derive(Default)]
+pub struct Isolated {
+    pub text: String,
+    /// The paths in the sandbox that it mounts.
+    pub mounted: BTreeSet<String>,
+    /// For each service, a sentence with what it has to do without.
+    pub withheld: Vec<String>,
+}
+
+/// `record` has one container for each service.
+pub fn compose(record: &Record, resolved: &Yaml, steps: &Steps<'_>, sandbox: &Sandbox<'_>) -> Isolated {
+    let (resolved, mut isolated) = (value_of(resolved), Isolated::default());
+    let (mut services, mut networks, labels) =
+        (Map::new(), Map::new(), json!({ SANDBOX: literal(sandbox.label) }));
+    for container in &record.containers {
+        let given = &resolved["services"][container.service()];
+        let mut service = if given.is_object() { allowed(given) } else { recorded(container) };
+        let variables = container
+            .environment
+            .iter()
+            .filter_map(|(name, value)| Some((name.clone(), json!(literal(value.expose()?)))));
+        service.extend([
+            ("image".into(), json!(steps.image_of(container))),
+            ("container_name".into(), json!(steps.name_of(container))),
+            ("environment".into(), variables.collect()),
+            ("labels".into(), labels.clone()),
+            // A service may count on being restarted until its database answers.
+            (
+                "restart".into(),
+                json!(if ["", "no"].contains(&container.restart.as_str()) { "no" } else { "on-failure:20" }),
+            ),
+            ("depends_on".into(), needs(given, record)),
+        ]);
+        for kind in ["configs", "secrets"] {
+            let is_inline = |one: &&Value| {
+                is_inline(&resolved[kind][one["source"].as_str().or(one.as_str()).unwrap_or_default()])
+            };
+            let inline: Vec<&Value> =
+                given[kind].as_array().into_iter().flatten().filter(is_inline).collect();
+            service.extend((!inline.is_empty()).then(|| (kind.into(), json!(inline))));
+        }
+        add_mounts(&mut service, container, record, sandbox, &mut isolated);
+        match shared_network(container, record) {
+            Some(mode) => service.extend([("network_mode".into(), json!(mode))]),
+            None => {
+                let own = own_networks(&resolved["services"], container, record);
+                networks.extend(own.keys().map(|name| (name.clone(), network(&labels, sandbox))));
+                service.insert("networks".into(), own.into());
+            }
+        }
+        services.insert(container.service().into(), service.into());
+    }
+    let mut file = json!({ "services": services, "networks": networks });
+    for kind in ["configs", "secrets"] {
+        let all = resolved[kind].as_object().into_iter().flatten().filter(|(_, one)| is_inline(one));
+        let bare = |one: &Value| {
+            one.as_object()
+                .into_iter()
+                .flatten()
+                .filter(|(key, _)| *key != "name")
+                .map(|(key, value)| (key.clone(), value.clone()))
+                .collect()
+        };
+        let inline: Map<String, Value> = all.map(|(name, one)| (name.clone(), bare(one))).collect();
+        if !inline.is_empty() {
+            file[kind] = inline.into();
+        }
+    }
+    Isolated { text: file.to_string(), ..isolated }
+}
+
+/// Whether a config or secret has its contents in the compose file or in a variable. One from a file is a bind mount.
+fn is_inline(definition: &Value) -> bool {
+    definition["file"].is_null() && !(definition["content"].is_null() && definition["environment"].is_null())
+}
+
+fn allowed(given: &Value) -> Map<String, Value> {
+    ALLOWED
+        .iter()
+        .filter(|key| !given[key].is_null())
+        .map(|key| ((*key).to_owned(), given[key].clone()))
+        .collect()
+}
+
+/// What is known of a service without the resolved file.
+fn recorded(container: &Container) -> Map<String, Value> {
+    let list = |words: &[String]| {
+        (!words.is_empty()).then(|| words.iter().map(|word| literal(word)).collect::<Value>())
+    };
+    let text = |text: &Option<String>| text.as_deref().map(|text| json!(literal(text)));
+    let keys = [
+        ("entrypoint", list(&container.entrypoint)),
+        ("command", list(&container.command)),
+        ("user", text(&container.user)),
+        ("working_dir", text(&container.directory)),
+    ];
+    keys.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
+}
+
+/// What the service waits for, among those that the project had containers of.
+fn needs(given: &Value, record: &Record) -> Value {
+    let all = given["depends_on"].as_object().into_iter().flatten();
+    let known = all.filter(|(name, _)| record.containers.iter().any(|one| one.service() == *name));
+    let condition =
+        |need: &Value| json!({ "condition": need["condition"].as_str().unwrap_or("service_started") });
+    known.map(|(name, need)| (name.clone(), condition(need))).collect()
+}
+
+fn add_mounts(
+    service: &mut Map<String, Value>,
+    container: &Container,
+    record: &Record,
+    sandbox: &Sandbox<'_>,
+    isolated: &mut Isolated,
+) {
+    let (mut volumes, mut without) = (Vec::new(), Vec::new());
+    let mut in_memory = match service.remove("tmpfs") {
+        Some(Value::Array(all)) => all,
+        one => Vec::from_iter(one),
+    };
+    for mount in &container.mounts {
+        let (target, mode) = (literal(&mount.target), if mount.is_writable { "z" } else { "ro,z" });
+        match record.path_of(mount) {
+            _ if CLOCK.contains(&mount.source.as_str()) => {
+                volumes.extend(
+                    PathBuf::from(&mount.source).exists().then(|| format!("{}:{target}:ro", mount.source)),
+                );
+            }
+            Some(path) if holds_data(&path) && (sandbox.is_there)(&path) => {
+                let path = below(sandbox.root, path).display().to_string();
+                volumes.push(format!("{}:{target}:{mode}", literal(&path)));
+                isolated.mounted.insert(path);
+            }
+            Some(_) => without.push(mount.source.clone()),
+            None if in_memory
+                .iter()
+                .any(|known| known.as_str().and_then(|known| known.split(':').next()) == Some(&target)) => {}
+            None => in_memory.push(json!(target)),
+        }
+    }
+    service.extend([("volumes".into(), json!(volumes)), ("tmpfs".into(), json!(in_memory))]);
+    let added = container.capabilities_added.iter().map(|name| name.trim_start_matches("CAP_"));
+    without.extend(added.filter(|name| !USUAL.contains(name)).map(|name| format!("CAP_{name}")));
+    without.extend(
+        container.devices.iter().cloned().chain(container.is_privileged.then(|| "its privileges".into())),
+    );
+    let outside = record.networks.iter().filter(|network| container.networks.contains(&network.name));
+    without.extend(outside.map(|network| format!("other projects in the network {}", network.name)));
+    if !without.is_empty() {
+        isolated.withheld.push(format!(
+            "what the service {} does with {}",
+            container.service(),
+            without.join(", ")
+        ));
+    }
+}
+
+/// The `network_mode` of a service that has no network of its own. Those that had the machine's share the first one's.
+fn shared_network(container: &Container, record: &Record) -> Option<String> {
+    let first = |is_it: &dyn Fn(&Container) -> bool| record.containers.iter().find(|one| is_it(one));
+    let owner = match (container.network_mode.as_str(), container.network_mode.strip_prefix("container:")) {
+        ("none", _) => None,
+        ("host", _) => Some(
+            first(&|one| one.network_mode == "host" && one.is_running)
+                .filter(|one| one.id != container.id)?,
+        ),
+        (_, Some(other)) => first(&|one| one.id == other || one.name == other),
+        _ => return None,
+    };
+    Some(owner.map_or("none".into(), |owner| format!("service:{}", owner.service())))
+}
+
+/// The service's networks, in each of which it also has the name of the original's container, and those by which other
+/// `services` link to it.
+fn own_networks(services: &Value, container: &Container, record: &Record) -> Map<String, Value> {
+    let links = services.as_object().into_iter().flatten().filter_map(|(_, other)| other["links"].as_array());
+    let linked = links
+        .flatten()
+        .filter_map(|link| link.as_str()?.strip_prefix(container.service())?.strip_prefix(':'));
+    let names: Vec<&str> = linked.chain([container.name.as_str()]).collect();
+    let mut own = services[container.service()]["networks"].as_object().cloned().unwrap_or_default();
+    if own.is_empty() {
+        // The resolved file has the names without the project's.
+        let short =
+            |name: &String| name.strip_prefix(&format!("{}_", record.name)).unwrap_or("default").to_owned();
+        own.extend(container.networks.iter().map(short).map(|name| (name, Value::Null)));
+    }
+    if own.is_empty() {
+        own.insert("default".into(), Value::Null);
+    }
+    for settings in own.values_mut() {
+        let aliases = settings["aliases"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        *settings = json!({ "aliases": BTreeSet::from_iter(aliases.chain(names.iter().copied())) });
+    }
+    own
+}
+
+fn network(labels: &Value, sandbox: &Sandbox<'_>) -> Value {
+    let mut network = json!({ "internal": true, "labels": labels });
+    if !sandbox.is_podman {
+        // Otherwise this machine has an address there, at which the copy could reach the original's ports.
+        network["driver_opts"] = json!({ "com.docker.network.bridge.inhibit_ipv4": "true" });
+    }
+    network
+}
+
+/// `text` as a value in which compose fills in no variable.
+fn literal(text: &str) -> String {
+    text.replace('$', "$$")
+}
+
+/// JSON is YAML too, and easier to build.
+fn value_of(yaml: &Yaml) -> Value {
+    match yaml {
+        Yaml::String(text) => json!(text),
+        Yaml::Real(text) => text.parse::<f64>().map_or(Value::Null, Value::from),
+        Yaml::Integer(number) => json!(number),
+        Yaml::Boolean(flag) => json!(flag),
+        Yaml::Array(items) => items.iter().map(value_of).collect(),
+        Yaml::Hash(table) => table
+            .iter()
+            .filter_map(|(key, value)| Some((key.as_str()?.to_owned(), value_of(value))))
+            .collect(),
+        Yaml::Alias(_) | Yaml::Null | Yaml::BadValue => Value::Null,
+    }
+}

@@ -1,0 +1,433 @@
+//! The human-readable report of a drill, stating what was proved and what was not. `text::report` defines the
+//! layout. There is also a JUnit form, for tools that display test results.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+
+use engine::base::check::{CheckRecord, CheckResult};
+use engine::base::time::Timestamp;
+use engine::text::figure::{self, Card, Gauge, Tone};
+use engine::text::format::{self, count, counted};
+use engine::text::html::escape;
+use engine::text::report::{Body, Report};
+
+use crate::drill::controls::CONTROLS;
+use crate::drill::record::Drill;
+use crate::rescue::disks::HARDWARE;
+use crate::rescue::record::{Finding, Rehearsal, Verdict};
+
+const CONSOLE_LINES: usize = 15;
+/// Maximum number of intact databases that a summary names.
+const INTACT_NAMED_MAX: usize = 8;
+
+fn date(time: Timestamp) -> String {
+    format::utc(time).chars().take(10).collect()
+}
+
+fn wanted(seconds: Option<u64>) -> String {
+    seconds.map_or_else(|| "not set".into(), |seconds| format::seconds(seconds as f64))
+}
+
+/// The result in one sentence, for messages and the head of a report.
+pub fn summary(drill: &Drill) -> String {
+    let all = &drill.rehearsals;
+    let is_short = |one: &&Rehearsal| one.verdict() >= Verdict::Partial;
+    let short: Vec<String> = all.iter().filter(is_short).map(|one| one.name.clone()).collect();
+    let jobs = counted(all.len() as u64, "job", "jobs");
+    let back = match short.len() {
+        0 if all.iter().any(|one| !one.in_use.is_empty()) => {
+            format!(
+                "{jobs} restored; databases in use since an earlier rescue stay as they are; all else matches"
+            )
+        }
+        0 => format!("{jobs} restored, and everything compared matches"),
+        _ if all.iter().flat_map(|one| &one.findings).all(|one| one.check == HARDWARE) => {
+            format!("{jobs} restored, but on this hardware the machine is NOT what it was")
+        }
+        _ if is_only_unchecked(drill) => {
+            format!("NOT everything was restored and checked, but nothing has failed: {}", short.join(", "))
+        }
+        count => format!("NOT everything was restored: {count} of {jobs} failed: {}", short.join(", ")),
+    };
+    let kept: BTreeSet<String> =
+        all.iter().flat_map(|one| &one.not_restored).map(ToString::to_string).collect();
+    let kept = match Vec::from_iter(kept).join(", ") {
+        paths if paths.is_empty() => paths,
+        paths => format!(" NOT restored, because the installed system keeps its own: {paths}."),
+    };
+    let kept = match all.iter().find(|one| !one.survived.is_empty()) {
+        Some(one) => {
+            format!(" KEPT as found on the disks that have survived: {}.{kept}", one.survived.join(", "))
+        }
+        None => kept,
+    };
+    let lost: BTreeSet<&str> = all.iter().flat_map(|one| &one.not_backed_up).map(String::as_str).collect();
+    let kept = match Vec::from_iter(lost).join(", ") {
+        lost if lost.is_empty() => kept,
+        lost => format!(" NOT brought back, because no job has saved it: {lost}.{kept}"),
+    };
+    let sum = |of: fn(&Rehearsal) -> u64| all.iter().map(of).sum::<u64>();
+    let oldest = all.iter().map(|one| one.rpo_seconds).max().unwrap_or_default();
+    let rows = match sum(|one| one.compared.rows) {
+        0 => String::new(),
+        rows => format!(" ({} counted in servers)", counted(rows, "row", "rows")),
+    };
+    let points: String =
+        all.iter().flat_map(|one| &one.points_in_time).map(|what| format!(" Database {what}.")).collect();
+    let started = |one: &Rehearsal| {
+        let boot = one.boot.as_ref()?;
+        let state = if boot.sign.is_some() { "was up" } else { "was NOT up" };
+        Some(format!(" The machine of {} {state} after {}.", one.name, format::seconds(boot.seconds)))
+    };
+    let started: String = all.iter().filter_map(started).collect();
+    let unseen = match not_compared(all) {
+        things if things.is_empty() => things,
+        things => format!(" Not compared: {things}."),
+    };
+    let (intact, unchecked) = (intact(all), not_checked(all));
+    format!(
+        "{back}.{kept}{points}{started} Compared: {}, {}, {}{rows}.{intact} The oldest data is {} old.{unchecked}{unseen}",
+        counted(sum(|one| one.compared.files), "file", "files"),
+        format::size(sum(|one| one.compared.bytes)),
+        counted(sum(|one| one.compared.databases), "database dump", "database dumps"),
+        format::seconds(oldest as f64),
+    )
+}
+
+/// True for a drill that is partial only because some checks could not run.
+fn is_only_unchecked(drill: &Drill) -> bool {
+    let is_no_failure = |finding: &Finding| finding.verdict < Verdict::Partial || finding.is_not_checked;
+    !drill.is_rescue && drill.rehearsals.iter().flat_map(|one| &one.findings).all(is_no_failure)
+}
+
+/// A sentence with the databases whose own files were found intact; empty if there are none.
+fn intact(all: &[Rehearsal]) -> String {
+    let mut names: Vec<String> = all.iter().flat_map(|one| one.intact.clone()).collect();
+    if names.len() > INTACT_NAMED_MAX {
+        let more = names.split_off(INTACT_NAMED_MAX).len();
+        names.push(format!("and {more} more"));
+    }
+    if names.is_empty() { String::new() } else { format!(" Read and found intact: {}.", names.join(", ")) }
+}
+
+/// A sentence with the checks that did not run and are no findings; empty if there are none.
+fn not_checked(all: &[Rehearsal]) -> String {
+    let mut by_reason: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for check in all.iter().flat_map(Rehearsal::results).filter(|check| !check.is_required) {
+        if let CheckResult::NotChecked { why } = check.result {
+            by_reason.entry(why).or_default().insert(check.subject);
+        }
+    }
+    let part = |(why, subjects): (String, BTreeSet<String>)| {
+        format!("{}: {why}", Vec::from_iter(subjects).join(", "))
+    };
+    let parts: Vec<String> = by_reason.into_iter().map(part).collect();
+    if parts.is_empty() { String::new() } else { format!(" Not checked: {}.", parts.join("; ")) }
+}
+
+/// Everything that was not compared, deduplicated and with long pattern lists abbreviated.
+fn not_compared(all: &[Rehearsal]) -> String {
+    let mut seen: Vec<&str> = Vec::new();
+    for one in all {
+        for what in &one.not_compared {
+            let what = one.abridged.get(what).unwrap_or(what).as_str();
+            if !seen.contains(&what) {
+                seen.push(what);
+            }
+        }
+    }
+    seen.join("; ")
+}
+
+/// The verdict of a drill, and what somebody has to act on.
+pub fn brief(drill: &Drill) -> Report {
+    let mut report = Report::new(format!("Recovery drill {}: {}", drill.id, drill.result.word()));
+    report.more(Body::Text(drill.summary.clone()));
+    let passed = drill.rehearsals.iter().filter(|one| one.verdict() == Verdict::Passed);
+    let passed: Vec<String> =
+        passed.map(|one| format!("{} in {}", one.name, format::seconds(one.rto_seconds))).collect();
+    if !passed.is_empty() {
+        report.more(Body::Text(format!("Passed: {}.", passed.join(", "))));
+    }
+    if drill.result != Verdict::Passed {
+        findings(drill, &mut report);
+    }
+    drill.rehearsals.iter().for_each(|one| boot(one, &mut report));
+    let left = drill.left.iter().map(|what| format!("LEFT: {what}"));
+    report.more(Body::Lines(
+        left.chain([format!("The whole report: lifeboat drill report {}", drill.id)]).collect(),
+    ));
+    report
+}
+
+/// Builds the report. `signature` says who signed the record and where it is stored.
+pub fn report(drill: &Drill, signature: &str) -> Report {
+    let kind = if drill.is_rescue { "Rescue" } else { "Recovery drill" };
+    let mut report = Report::new(format!("{kind} {}: {}", drill.id, drill.result.word()));
+    at_a_glance(drill, &mut report);
+    report.more(Body::Text(drill.summary.clone()));
+    let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
+    let scenario = drill.scenario.join("; ");
+    let mut targets: Vec<&str> = drill.rehearsals.iter().map(|one| one.target.as_str()).collect();
+    targets.dedup();
+    let targets = match targets.as_slice() {
+        [first, _, _, .., last] => format!("{} places, from {first} to {last}", targets.len()),
+        few => few.join(" "),
+    };
+    report.add(
+        "Who and when",
+        Body::Pairs(vec![
+            pair("result", drill.result.word()),
+            pair("ran by", &drill.ran_by),
+            pair("approved by", drill.approved_by.as_deref().unwrap_or("nobody")),
+            pair("start (UTC)", &format::utc(drill.started)),
+            pair("end (UTC)", &format::utc(drill.finished)),
+            pair("machine", &format!("{}, {}, lifeboat {}", drill.host, drill.system, drill.tool)),
+            pair("repository", &drill.repository),
+            pair("restored into", &targets),
+            pair("scenario", if scenario.is_empty() { "an ordinary recovery" } else { &scenario }),
+            pair("signature", signature),
+        ]),
+    );
+    let titles = vec!["RESULT", "WHAT", "SNAPSHOT", "DATA OF (UTC)", "FILES", "SIZE", "DUMPS"];
+    let rows = drill.rehearsals.iter().map(recovered).collect();
+    report.add("What was recovered and compared", Body::Records { titles, rows });
+    let titles = vec!["WHAT", "RPO", "DATA'S AGE", "RTO", "RECOVERY", "MACHINE", "WAITING", "COMPARING"];
+    let rows = drill.rehearsals.iter().map(times).collect();
+    report.add("Times", Body::Records { titles, rows });
+    findings(drill, &mut report);
+    checks(drill, &mut report);
+    drill.rehearsals.iter().for_each(|one| boot(one, &mut report));
+    let lines = drill
+        .rehearsals
+        .iter()
+        .flat_map(|one| one.not_compared.iter().map(move |what| format!("{}: {what}", one.name)));
+    report.add("Not compared", Body::Lines(lines.collect()));
+    if drill.is_rescue {
+        return report;
+    }
+    let mut gone: Vec<String> = drill.removed.iter().map(|what| format!("gone: {what}")).collect();
+    gone.extend(drill.left.iter().map(|what| format!("LEFT: {what}")));
+    report.add("Clean-up", Body::Lines(gone));
+    controls(drill, &mut report);
+    report
+}
+
+/// The result of every check. The findings have the reasons of those that matter.
+fn checks(drill: &Drill, report: &mut Report) {
+    let mut rows = Vec::new();
+    for one in &drill.rehearsals {
+        let row = |check: CheckRecord| {
+            let why = check.result.why().filter(|_| !check.prevents_success()).unwrap_or_default().to_owned();
+            vec![check.result.word().to_owned(), one.name.clone(), check.subject, why]
+        };
+        rows.extend(one.results().into_iter().map(row));
+    }
+    report.add("Checks", Body::Records { titles: vec!["RESULT", "WHERE", "CHECK", "WHY"], rows });
+}
+
+/// How the machine of `one` has started, if it was.
+fn boot(one: &Rehearsal, report: &mut Report) {
+    let Some(boot) = &one.boot else { return };
+    let list = |units: &[String]| if units.is_empty() { "none".to_owned() } else { units.join(", ") };
+    let (took, speed) = (format::seconds(boot.seconds), if boot.has_kvm { "with KVM" } else { "emulated" });
+    let result = boot
+        .sign
+        .as_ref()
+        .map_or_else(|| format!("NOT up after {took}"), |sign| format!("up after {took}: {sign}"));
+    let mut pairs =
+        vec![("result", result), ("machine", format!("QEMU {speed}, {}, no network", boot.firmware))];
+    pairs.extend(boot.rebuilt_by.iter().map(|whom| ("disks", format!("rebuilt by {whom}"))));
+    if one.checks.iter().any(|check| check == "units") {
+        pairs.extend([
+            ("failed units", list(&boot.failed_units)),
+            ("on the original", list(&boot.failed_before)),
+        ]);
+    }
+    let checks = one
+        .judged()
+        .filter_map(|(name, verdict)| Some((verdict.word(), name.strip_prefix("check ")?.to_owned())));
+    let pairs = pairs.into_iter().chain(checks).map(|(name, value)| (name.to_owned(), value));
+    report.add(format!("The start of {}", one.name), Body::Pairs(pairs.collect()));
+    if let Some(png) = &boot.screen {
+        let html = format!(
+            "<img alt=\"The screen\" style=\"max-width:100%\" src=\"data:image/png;base64,{}\">",
+            escape(png)
+        );
+        let text =
+            "The report as HTML shows the screen. The record has the whole console, which ends:".into();
+        report.more(Body::Drawing { html, text });
+    }
+    let lines: Vec<String> = boot.console.lines().map(str::to_owned).collect();
+    report.more(Body::Lines(lines[lines.len().saturating_sub(CONSOLE_LINES)..].into()));
+}
+
+fn tone(verdict: Verdict) -> Tone {
+    match verdict {
+        Verdict::Passed => Tone::Good,
+        Verdict::Partial => Tone::Warn,
+        Verdict::ObjectiveMissed | Verdict::Damage => Tone::Bad,
+    }
+}
+
+/// The head of the page: the verdict, the totals, and each recovery against its objectives.
+fn at_a_glance(drill: &Drill, report: &mut Report) {
+    let all = &drill.rehearsals;
+    let headline = match drill.result {
+        Verdict::Passed if all.iter().any(|one| one.is_sample) => "A sample of the backups was restored",
+        Verdict::Passed if drill.is_rescue => "The data is back",
+        Verdict::Passed if all.iter().any(|one| one.boot.is_some()) => "The backups boot",
+        Verdict::Passed => "The backups can be restored",
+        Verdict::ObjectiveMissed => "Restored, but an objective was missed",
+        Verdict::Partial
+            if all.iter().all(|one| one.verdict() < Verdict::Partial) && !drill.left.is_empty() =>
+        {
+            "Restored, but not cleaned up"
+        }
+        Verdict::Partial if is_only_unchecked(drill) => "Not everything was checked",
+        Verdict::Partial => "Not everything was restored",
+        Verdict::Damage => "Data did not come back as it was",
+    };
+    let detail =
+        format!("Run on {} by {}, on the machine {}.", date(drill.started), drill.ran_by, drill.host);
+    report.verdict(tone(drill.result), headline, &detail);
+    let passed = all.iter().filter(|one| one.verdict() == Verdict::Passed).count();
+    let sum = |of: fn(&Rehearsal) -> u64| all.iter().map(of).sum::<u64>();
+    let findings = sum(|one| one.findings.len() as u64 + one.more_findings);
+    let numbers = [
+        (tone(drill.result), format!("{passed} of {}", all.len()), "recoveries passed"),
+        (Tone::Dim, count(sum(|one| one.compared.files)), "files compared"),
+        (Tone::Dim, format::size(sum(|one| one.compared.bytes)), "data compared"),
+        (tone(drill.result), count(findings), if findings == 1 { "finding" } else { "findings" }),
+    ];
+    report.figure(None, &figure::numbers(&numbers));
+    report.figure(None, &figure::cards(all.iter().map(card).collect()));
+}
+
+fn card(one: &Rehearsal) -> Card {
+    let gauge = |name: &str, value: f64, limit: Option<u64>| {
+        let value = Some(value).filter(|_| !one.snapshots.is_empty());
+        Gauge::new(name, value, limit.map(|limit| limit as f64), figure::time)
+    };
+    let recovery = if one.is_sample {
+        gauge("Sample", one.rto_seconds, None)
+    } else {
+        gauge("Recovery", one.rto_seconds, one.rto_wanted_seconds)
+    };
+    Card {
+        tone: tone(one.verdict()),
+        title: one.name.clone(),
+        state: one.verdict().word().into(),
+        gauges: vec![gauge("Data age", one.rpo_seconds as f64, one.rpo_wanted_seconds), recovery],
+    }
+}
+
+fn controls(drill: &Drill, report: &mut Report) {
+    let (mut met, mut unmet) = (Vec::new(), Vec::new());
+    for control in &CONTROLS {
+        match control.unmet(drill).as_slice() {
+            [] => met.push([control.name, control.asks, control.see].map(str::to_owned).to_vec()),
+            why => unmet.push((control.name.to_owned(), why.join("; "))),
+        }
+    }
+    let titles = vec!["REQUIREMENT", "ASKS THAT", "SEE"];
+    report.add("What this report is evidence for", Body::Records { titles, rows: met });
+    if !unmet.is_empty() {
+        report.add("What it is no evidence for", Body::Pairs(unmet));
+    }
+}
+
+fn recovered(one: &Rehearsal) -> Vec<String> {
+    let ids: Vec<String> = one.snapshots.iter().map(|tested| tested.id.short()).collect();
+    let oldest = one.snapshots.iter().map(|tested| tested.time).min();
+    vec![
+        one.verdict().word().into(),
+        one.name.clone(),
+        ids.join(" "),
+        oldest.map(format::utc).unwrap_or_default(),
+        count(one.compared.files),
+        format::size(one.compared.bytes),
+        count(one.compared.databases),
+    ]
+}
+
+fn times(one: &Rehearsal) -> Vec<String> {
+    vec![
+        one.name.clone(),
+        wanted(one.rpo_wanted_seconds),
+        format::seconds(one.rpo_seconds as f64),
+        wanted(one.rto_wanted_seconds),
+        format::seconds(one.rto_seconds),
+        format::seconds(one.machine_seconds),
+        format::seconds(one.waited_seconds),
+        format::seconds(one.compare_seconds),
+    ]
+}
+
+fn findings(drill: &Drill, report: &mut Report) {
+    let mut rows = Vec::new();
+    for one in &drill.rehearsals {
+        rows.extend(one.findings.iter().map(|finding| {
+            let (what, why) = (finding.what.clone(), finding.why.clone());
+            let word = if finding.is_not_checked { "not checked" } else { finding.verdict.word() }.to_owned();
+            vec![word, one.name.clone(), what, why, finding.owner.clone(), date(finding.due)]
+        }));
+    }
+    if rows.is_empty() {
+        return report.add("Findings", Body::Text("None.".into()));
+    }
+    report.add(
+        "Findings",
+        Body::Records { titles: vec!["RESULT", "WHERE", "WHAT", "WHY", "OWNER", "DUE"], rows },
+    );
+    let more: u64 = drill.rehearsals.iter().map(|one| one.more_findings).sum();
+    if more > 0 {
+        report.more(Body::Text(format!("And {} more.", counted(more, "entry", "entries"))));
+    }
+}
+
+/// Renders JUnit XML, with one test case per check.
+pub fn junit(drill: &Drill) -> String {
+    let mut text =
+        String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"lifeboat drill\">\n");
+    for one in &drill.rehearsals {
+        let judged: Vec<(&str, Verdict)> = one.judged().collect();
+        let failed = judged.iter().filter(|(_, verdict)| *verdict != Verdict::Passed).count();
+        // A check that is required and has not run is a failure, so that the pipeline shows why it is red.
+        let mut skipped = one.results();
+        skipped.retain(|check| check.is_not_checked() && !check.is_required);
+        let (name, tests) = (escape(&one.name), judged.len() + skipped.len());
+        let time = format::utc(drill.started);
+        // Writing to a string cannot fail; the same applies below.
+        let _ = writeln!(
+            text,
+            "<testsuite name=\"{name}\" tests=\"{tests}\" failures=\"{failed}\" errors=\"0\" \
+             timestamp=\"{}\" time=\"{:.3}\">",
+            time.trim_end_matches('Z'),
+            one.rto_seconds + one.compare_seconds
+        );
+        for (check, verdict) in judged {
+            let _ = write!(text, "<testcase classname=\"{name}\" name=\"{}\"", escape(check));
+            if verdict == Verdict::Passed {
+                text.push_str("/>\n");
+                continue;
+            }
+            let own = one.findings.iter().filter(|finding| finding.check == check);
+            let lines: Vec<String> =
+                own.map(|finding| format!("{}: {}", finding.what, finding.why)).collect();
+            let details = escape(&lines.join("\n"));
+            let _ = writeln!(text, "><failure message=\"{}\">{details}</failure></testcase>", verdict.word());
+        }
+        for CheckRecord { subject, result, .. } in &skipped {
+            let (subject, why) = (escape(subject), escape(result.why().unwrap_or_default()));
+            let _ = writeln!(
+                text,
+                "<testcase classname=\"{name}\" name=\"{subject}\"><skipped message=\"{why}\"/></testcase>"
+            );
+        }
+        let unseen = escape(&one.not_compared.join("\n"));
+        let _ = writeln!(text, "<system-out>not compared:\n{unseen}</system-out>\n</testsuite>");
+    }
+    text.push_str("</testsuites>\n");
+    text
+}

@@ -1,0 +1,163 @@
+//! Runs the commands of a plan, with their user, environment and input, and checks their exit status.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use database::error::LoadError;
+use engine::base::secret::SecretText;
+use engine::browse::path::SnapPath;
+use engine::browse::pipe::with_contents;
+use engine::repo::snapshot::{Snapshot, listing};
+use engine::sys::child::Ending;
+use engine::sys::command::{Cut, Finished, Input, Invocation};
+use engine::sys::process::with_variables;
+use machine::action::task::Cause;
+use machine::action::{CommandLine, Stdin};
+use machine::programs::PATH;
+
+use crate::plan::apply::shared::Shared;
+use crate::plan::artefact::Step;
+use crate::plan::error::StepError;
+use crate::plan::files::reading;
+use crate::plan::sandbox::Confinement;
+use crate::plan::surroundings::{Inherited, Surroundings};
+
+/// Holds the plan id in the environment of each command and its child processes.
+pub const PLAN_VARIABLE: &str = "LIFEBOAT_PLAN";
+/// Holds the run id, which is the same in every session of the run.
+pub const RUN_VARIABLE: &str = "LIFEBOAT_RUN";
+/// Holds the step id; not set during cleanup.
+pub const STEP_VARIABLE: &str = "LIFEBOAT_STEP";
+
+/// The PIDs of processes started by `step` that have outlived their run.
+pub fn survivors(plan: &str, step: &str) -> Vec<u32> {
+    with_variables(&[format!("{PLAN_VARIABLE}={plan}"), format!("{STEP_VARIABLE}={step}")])
+}
+
+/// Runs commands in the right environment.
+pub struct Runner<'a> {
+    pub shared: &'a Shared<'a>,
+    /// The step that the commands belong to; `None` at the end of a run.
+    pub step: Option<&'a Step>,
+    /// The namespaces that isolate the commands, if any.
+    pub confinement: Option<Arc<Confinement>>,
+    /// Whether an interrupt stops the commands. False when releasing resources at the end of a run.
+    pub is_interruptible: bool,
+}
+
+impl Runner<'_> {
+    /// Runs `command` and returns its result, whatever its exit status.
+    pub fn run(&self, command: &CommandLine) -> Result<Finished, StepError> {
+        let context = self.shared.context;
+        let invocation = self.prepare(&self.shared.bound(command)?).map_err(StepError::from_load)?;
+        let interrupt = self.is_interruptible.then_some(context.interrupt);
+        let run = |input: Input<'_>| invocation.run(input, interrupt);
+        let finished = match &command.stdin {
+            Stdin::Nothing => run(Input::Nothing)?,
+            Stdin::Text(text) => run(Input::Bytes(text.as_bytes()))?,
+            Stdin::Secret(name) => {
+                let secret = context.operator.secret(name).ok_or_else(|| {
+                    StepError::waiting(format!(
+                        "the secret {name:?} is needed: give it with --secret {name}=FILE, or apply it on a \
+                         terminal"
+                    ))
+                })?;
+                without(run(Input::Bytes(secret.expose().as_bytes()))?, &secret)
+            }
+            Stdin::Log(_) => {
+                return Err(StepError::failed("only the load of a database reads its WAL".into()));
+            }
+            Stdin::Entry(path) => {
+                let path = SnapPath::parse(path.as_bytes())?;
+                let reading = reading(context.indexed, context.interrupt);
+                with_contents(&reading, &self.snapshot()?, &path, |contents| run(Input::Stream(contents)))?
+            }
+        };
+        match finished.cut {
+            Some(Cut::Interrupted) => Err(StepError::Interrupted),
+            _ => Ok(finished),
+        }
+    }
+
+    pub fn succeed(&self, command: &CommandLine) -> Result<Finished, StepError> {
+        let finished = self.run(command)?;
+        if command.is_accepted(&finished) {
+            return Ok(finished);
+        }
+        let cause = Some(Cause::NotChecked).filter(|cause| finished.ending == Ending::Exited(cause.status()));
+        let why = self.shared.bound(command)?.failure(&finished);
+        Err(StepError::Failed { why, needs_person: false, cause: cause.filter(|_| command.is_script()) })
+    }
+
+    /// The snapshot that the step reads, or the plan's first snapshot if there is no step.
+    pub fn snapshot(&self) -> Result<Snapshot, StepError> {
+        let repository = self.shared.context.indexed.repository();
+        Ok(listing::find(repository.client(), repository.keyring(), &self.snapshot_id())?)
+    }
+
+    fn snapshot_id(&self) -> String {
+        let pinned = self.shared.context.plan.content.snapshots.first().map(|pinned| pinned.id);
+        self.step.map(|step| step.snapshot).or(pinned).map(|id| id.to_string()).unwrap_or_default()
+    }
+
+    fn invocation(&self, command: &CommandLine) -> Invocation {
+        let plan = self.shared.context.plan;
+        let mut words: Vec<String> = Vec::new();
+        if let Some(confinement) = &self.confinement {
+            words.extend(confinement.enter(command.chroot.as_deref()));
+        }
+        match (&command.chroot, &command.user) {
+            (Some(root), user) => {
+                words.push("chroot".into());
+                words.extend(user.as_ref().map(|user| format!("--userspec={user}")));
+                words.push(root.clone());
+            }
+            (None, Some(user)) => words.extend(["runuser", "-u", user, "--"].map(str::to_owned)),
+            (None, None) => {}
+        }
+        words.extend(command.argv.iter().cloned());
+        let mut words = words.into_iter();
+        let mut invocation = Invocation::new(words.next().unwrap_or_default(), words);
+        invocation.clean_environment = true;
+        invocation.time_limit = command.limit_seconds.map(Duration::from_secs);
+        let root = if command.chroot.is_some() { "/" } else { &plan.content.target.root };
+        let snapshot = self.snapshot_id();
+        let own = [
+            ("PATH", PATH),
+            ("LANG", "C.UTF-8"),
+            ("HOME", "/root"),
+            ("DEBIAN_FRONTEND", "noninteractive"),
+            (PLAN_VARIABLE, &plan.id),
+            (RUN_VARIABLE, &self.shared.run),
+            ("LIFEBOAT_ROOT", root),
+            ("LIFEBOAT_SNAPSHOT", &snapshot),
+        ];
+        let step = self.step.map(|step| (STEP_VARIABLE, step.id.as_str()));
+        let given = command.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        // The command's own variables come last, so they override ours.
+        own.into_iter()
+            .chain(step)
+            .chain(given)
+            .fold(invocation, |made, (name, value)| made.variable(name, value))
+    }
+}
+
+impl Surroundings for Runner<'_> {
+    fn prepare(&self, command: &CommandLine) -> Result<Invocation, LoadError> {
+        // A runtime needs its socket and the user's settings, and a container is confined by itself.
+        if command.unconfined || command.container.is_some() {
+            return Inherited::default().prepare(command);
+        }
+        Ok(self.invocation(command))
+    }
+}
+
+/// Redacts `secret` from a program's output, because error messages are recorded.
+fn without(mut finished: Finished, secret: &SecretText) -> Finished {
+    let secret = secret.expose();
+    if !secret.is_empty() {
+        finished.stderr_tail = finished.stderr_tail.replace(secret, "(a secret)");
+        finished.stdout = finished.text().replace(secret, "(a secret)").into_bytes();
+    }
+    finished
+}

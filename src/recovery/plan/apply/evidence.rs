@@ -1,0 +1,276 @@
+//! Stores signed copies of run records and journals in the repository, and checks local files against them.
+//!
+//! At the end of each session, the run's record and journal are stored as one object,
+//! `evidence/plans/<run>/<session>`, signed by the restorer's key slot (`repo::objects::evidence`). The journal's
+//! lines form a hash chain (`sys::journal`), and the record contains the last hash. Any changed, missing or
+//! extra line is therefore detected, both locally and in the repository; only somebody with a restorer's key
+//! can forge the history. If a foreign object already has a session's number, the next number is used.
+
+use std::path::Path;
+
+use engine::base::error_kind::chain;
+use engine::base::hex;
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New, Verified};
+use engine::repo::open::Repository;
+use engine::store::key::Key;
+use engine::sys::journal::{self, Contents};
+use serde::{Deserialize, Serialize};
+
+use crate::plan::apply::context::Context;
+use crate::plan::apply::keep;
+use crate::plan::apply::log::Past;
+use crate::plan::apply::record::{self, RunRecord};
+use crate::plan::error::PlanError;
+
+/// The evidence kind under which plan runs are stored.
+const KIND: &str = "plans";
+/// Maximum object names to try when names are already taken.
+const TRIES: u32 = 100;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Proof {
+    /// The record of the run up to the end of this session.
+    pub record: RunRecord,
+    /// The lines of the run's journal, without line feeds.
+    pub journal: Vec<String>,
+}
+
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Finding {
+    pub run: String,
+    /// Discrepancies, one per line; empty if the record matches its signed copy.
+    pub faults: Vec<String>,
+    /// Notes on invalidly signed objects found next to the copies. They do not count against the run.
+    pub remarks: Vec<String>,
+    pub lines: u64,
+    /// The location of the signed copy, if any.
+    pub evidence: Option<String>,
+    pub signer: Option<String>,
+    pub host: Option<String>,
+    pub time: Option<Timestamp>,
+}
+
+/// The last signed copy of a run.
+#[derive(Debug, Default)]
+pub struct Last {
+    pub found: Option<Verified<Proof>>,
+    /// One message for each later object without a valid signature, starting with the object's key.
+    pub ignored: Vec<String>,
+}
+
+/// The name of the object for session `session` of a run, counted from 1.
+fn key_of(run: &str, session: u32) -> Result<Key, EvidenceError> {
+    evidence::key(EVIDENCE_PREFIX, &[KIND, run, &format!("{session:08}")])
+}
+
+/// The directory of a run's signed copies.
+fn place_of(run: &str) -> String {
+    format!("{EVIDENCE_PREFIX}{KIND}/{run}/")
+}
+
+/// Signs and stores a record and its journal. Sets `record.evidence` to the location, even on failure.
+///
+/// Anybody who can write to the store may have taken the session's number. If so, the next is used.
+pub fn put(context: &Context<'_>, record: &mut RunRecord, lines: &[u8]) -> Result<(), EvidenceError> {
+    let repository = context.indexed.repository();
+    let keyring = repository.keyring();
+    let host = keyring.host_or(context.host);
+    // A journal is JSON, so it is UTF-8.
+    let journal = String::from_utf8_lossy(lines).lines().map(str::to_owned).collect();
+    let mut proof = Proof { record: record.clone(), journal };
+    let time = context.clock.now();
+    for number in (record.sessions..).take(TRIES as usize) {
+        let key = key_of(&record.run, number)?;
+        record.evidence = Some(key.to_string());
+        proof.record.evidence.clone_from(&record.evidence);
+        let new = New { key: &key, audience: Audience::Keepers, host: &host, time };
+        match evidence::put(repository.client(), keyring, &new, &proof) {
+            Err(EvidenceError::Taken { .. }) if may_pass(repository, &key, record.sessions) => {}
+            result => return result,
+        }
+    }
+    let what = "cannot find an unused name for its signed copy".to_owned();
+    Err(EvidenceError::Encode { key: place_of(&record.run), what })
+}
+
+/// Whether the object at `key` can be skipped: it is untrusted, or from a displaced earlier session.
+fn may_pass(repository: &Repository, key: &Key, sessions: u32) -> bool {
+    match trusted(repository, key) {
+        Ok(found) => found.record.body.record.sessions < sessions,
+        Err(error) => error.proves_nothing(),
+    }
+}
+
+/// Reads a signed copy. The signer must be allowed to restore, as applying a plan requires.
+fn trusted(repository: &Repository, key: &Key) -> Result<Verified<Proof>, EvidenceError> {
+    evidence::get_trusted(repository.client(), repository.keyring(), key, Role::Restorer)
+}
+
+/// The signed copy of a run's last session, if any.
+pub fn last(repository: &Repository, run: &str) -> Result<Last, EvidenceError> {
+    let keys = evidence::list(repository.client(), &place_of(run))?;
+    let is_ours = |key: &&Key| {
+        let name = key.split().1;
+        name.len() == 8 && name.bytes().all(|byte| byte.is_ascii_digit())
+    };
+    let mut last = Last::default();
+    for key in keys.iter().rev().filter(is_ours) {
+        match trusted(repository, key) {
+            Ok(found) => {
+                last.found = Some(found);
+                break;
+            }
+            // An untrusted object must not hide what was signed.
+            Err(error) if error.proves_nothing() => last.ignored.push(error.to_string()),
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(last)
+}
+
+/// Ids of the runs with evidence in the repository, oldest first.
+pub fn runs(repository: &Repository) -> Result<Vec<String>, EvidenceError> {
+    evidence::names(repository.client(), &format!("{EVIDENCE_PREFIX}{KIND}/"))
+}
+
+/// Verifies that the files of `run` are unchanged, both locally and in the repository.
+pub fn verify(state_dir: &Path, repository: &Repository, run: &str) -> Result<Finding, PlanError> {
+    let mut finding = Finding { run: run.to_owned(), ..Finding::default() };
+    let path = record::path_of(state_dir, run);
+    let here = path.exists().then(|| record::read_one(&path));
+    if let Some(None) = here {
+        finding.faults.push(format!("{} is no longer the record of a run", path.display()));
+    }
+    let here = here.flatten();
+    let lines = here.as_ref().and_then(|own| local(state_dir, own, &mut finding));
+    let Last { found, ignored } = last(repository, run).map_err(PlanError::Evidence)?;
+    match found {
+        Some(found) => {
+            let signed = remote(&found, &mut finding);
+            if let Some(own) = here.filter(|own| *own != found.record.body.record) {
+                let fault = differs(&own, &found, &ignored, lines.as_deref(), &signed);
+                finding.faults.push(fault);
+            }
+        }
+        None if here.is_none() && finding.faults.is_empty() => {
+            return Err(PlanError::NoPlan {
+                what: format!("there is no run {run}, neither here nor signed"),
+            });
+        }
+        None => finding.faults.push(match here.and_then(|own| own.evidence) {
+            Some(key) => lost(&key, &ignored),
+            None => "it was never signed, so this record cannot be verified".to_owned(),
+        }),
+    }
+    finding.remarks = evidence::summarise_ignored(ignored, &place_of(run));
+    Ok(finding)
+}
+
+/// Reports that a signed copy is missing, or what is wrong with it.
+fn lost(key: &str, ignored: &[String]) -> String {
+    match ignored.iter().find(|what| what.starts_with(key)) {
+        Some(what) => format!("its signed copy is not valid: {what}"),
+        None => format!("its signed copy {key} is no longer in the repository"),
+    }
+}
+
+/// Explains why the local record differs from the last signed copy, whose journal is `signed`. A session that
+/// went unsigned because the repository was unreachable is not described as tampering.
+fn differs(
+    own: &RunRecord,
+    found: &Verified<Proof>,
+    ignored: &[String],
+    lines: Option<&[u8]>,
+    signed: &[u8],
+) -> String {
+    let (session, signed_session) = (own.sessions, found.record.body.record.sessions);
+    let count = found.record.body.journal.len();
+    match &own.evidence {
+        Some(key) if session > signed_session => lost(key, ignored),
+        None if session > signed_session && lines.is_some_and(|lines| lines.starts_with(signed)) => format!(
+            "session {session} was never signed, so its actions cannot be verified; the copy signed after \
+             session {signed_session} agrees with the journal here up to line {count}"
+        ),
+        None if session > signed_session => format!(
+            "session {session} was never signed, and the journal here does not begin with the {count} lines \
+             that were signed after session {signed_session}"
+        ),
+        _ => "the record here is not the one that was signed".to_owned(),
+    }
+}
+
+/// Checks the local journal against the record `own`. Returns the lines that the record covers.
+fn local(state_dir: &Path, own: &RunRecord, finding: &mut Finding) -> Option<Vec<u8>> {
+    let away = record::path_of(state_dir, &own.run).with_extension("journal");
+    let open = keep::open_journal(state_dir, &own.plan);
+    let (path, is_open) = if away.exists() { (away, false) } else { (open, true) };
+    let bytes = match std::fs::read(&path) {
+        Ok(bytes) => bytes,
+        Err(error) => {
+            finding.faults.push(format!("its journal {}: {error}", path.display()));
+            return None;
+        }
+    };
+    // The journal of an unfinished run may have more lines than when its record was written.
+    let lines = if is_open { up_to(&bytes, &own.journal) } else { &bytes };
+    compare_journal(lines, &path.display().to_string(), (own, "here"), finding);
+    Some(lines.to_vec())
+}
+
+/// The lines up to and including the one with hash `head`, or all lines if there is no match.
+fn up_to<'b>(bytes: &'b [u8], head: &str) -> &'b [u8] {
+    let end = format!("\"{head}\"}}\n");
+    let found = bytes.windows(end.len()).position(|window| window == end.as_bytes());
+    found.map_or(bytes, |at| &bytes[..at + end.len()])
+}
+
+/// Checks that the signed copy is consistent; returns the lines of its journal.
+fn remote(found: &Verified<Proof>, finding: &mut Finding) -> Vec<u8> {
+    let Proof { record, journal } = &found.record.body;
+    finding.evidence = Some(found.record.key.clone());
+    finding.signer = Some(found.signer.label.clone());
+    finding.host = Some(found.record.host.clone());
+    finding.time = Some(found.record.time);
+    let bytes = Vec::from_iter(journal.iter().flat_map(|line| line.bytes().chain([b'\n'])));
+    compare_journal(&bytes, &found.record.key, (record, "in the repository"), finding);
+    bytes
+}
+
+/// Verifies the journal `name`, and holds it against the record from the same place.
+fn compare_journal(lines: &[u8], name: &str, (record, place): (&RunRecord, &str), finding: &mut Finding) {
+    match journal::verify(lines, name) {
+        Ok(contents) => {
+            finding.lines = contents.records.len() as u64;
+            finding.faults.extend(compare(&contents, record, place));
+        }
+        Err(error) => finding.faults.push(chain(&error)),
+    }
+}
+
+/// Lists the discrepancies between `record` and the journal's `contents`.
+fn compare(contents: &Contents, record: &RunRecord, place: &str) -> Vec<String> {
+    let mut faults = Vec::new();
+    if hex::encode(&contents.head) != record.journal {
+        faults.push(format!("the journal {place} does not end where its record says"));
+    }
+    let past = match Past::read(&contents.records, &record.plan, Path::new(place)) {
+        Ok(past) => past,
+        Err(error) => return [faults, vec![chain(&error)]].concat(),
+    };
+    if past.run != record.run {
+        faults.push(format!("the journal {place} belongs to the run {}", past.run));
+    }
+    for step in &record.steps {
+        // A step may be done in the journal but not in the record: volatile steps are reset each session.
+        let is_done = past.steps.get(&step.id).is_some_and(|known| known.done.is_some());
+        if !is_done && step.is_done() {
+            faults.push(format!(
+                "the record {place} says that {} was {}, and the journal does not",
+                step.id, step.state
+            ));
+        }
+    }
+    faults
+}

@@ -1,0 +1,269 @@
+//! The journal of a run: intents, outcomes, and the steps that an interrupted run left in doubt.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+
+use engine::base::time::{Clock, Timestamp};
+use engine::sys::error::SysError;
+use engine::sys::file::sync_dir;
+use engine::sys::journal::{Journal, JournalError, Record};
+use serde::{Deserialize, Serialize};
+
+use crate::plan::disks::BegunDisk;
+use crate::plan::error::PlanError;
+use crate::plan::predict::Observation;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "line", rename_all = "kebab-case")]
+pub enum Line {
+    Begin {
+        plan: String,
+        run: String,
+        tool: String,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        once: Option<String>,
+    },
+    /// A person confirmed that a disk may be overwritten.
+    Confirmed {
+        disk: String,
+        /// Seconds spent waiting for the confirmation.
+        waited_seconds: f64,
+    },
+    /// A disk was checked, and is about to be overwritten for the first time.
+    Overwriting {
+        /// The name by which actions refer to the disk.
+        disk: String,
+        #[serde(flatten)]
+        begun: BegunDisk,
+    },
+    /// Packs were requested from cold storage, with the user's consent.
+    WarmUp {
+        packs: u64,
+        /// The packs' total size in bytes, which determines the price.
+        bytes: u64,
+        speed: String,
+    },
+    /// The requested packs are now readable.
+    Warm {
+        /// Seconds spent waiting for the store.
+        waited_seconds: f64,
+    },
+    Intent {
+        step: String,
+        /// The attempt number, counted from 1.
+        attempt: u32,
+        /// In a second such line of a step that replaces live data: what identified those before the attempt.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        generation: Option<String>,
+    },
+    Done {
+        step: String,
+        /// Whether the step was done now, earlier, or by hand.
+        how: Completion,
+        /// Execution time in seconds.
+        seconds: f64,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        observation: Option<Observation>,
+    },
+    /// A step restored everything that it could, but some entries differ from the snapshot.
+    Incomplete {
+        step: String,
+        entries: u64,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        why: Option<String>,
+    },
+    Failed {
+        step: String,
+        attempt: u32,
+        /// Execution time in seconds.
+        seconds: f64,
+        why: String,
+    },
+    End {
+        /// `done`, `partial` or `failed`.
+        outcome: String,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Completion {
+    Now,
+    /// The step's check showed that it was already done.
+    Already,
+    /// The user declared the step done.
+    Assumed,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Known {
+    /// How the step was completed, and its duration in seconds.
+    pub done: Option<(Completion, f64)>,
+    /// Whether the step was started but has no recorded result.
+    pub in_doubt: bool,
+    pub attempts: u32,
+    pub why: Option<String>,
+    pub begun: Option<Timestamp>,
+    /// Seconds spent on failed attempts.
+    pub lost_seconds: f64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Past {
+    pub run: String,
+    pub began: Timestamp,
+    pub sessions: u32,
+    /// Total duration of the sessions in seconds, including time spent waiting for the user.
+    pub seconds: f64,
+    pub waited_seconds: f64,
+    /// The seconds spent waiting for cold storage.
+    pub warm_up_seconds: f64,
+    pub steps: BTreeMap<String, Known>,
+    /// The target disks that the run has started to overwrite, keyed by name.
+    pub disks: BTreeMap<String, BegunDisk>,
+    /// What identified the live data before the last attempt of each step that replaces them.
+    pub generations: BTreeMap<String, String>,
+    pub observations: Vec<Observation>,
+    /// The steps that could not restore every entry exactly.
+    pub incomplete: BTreeMap<String, Option<String>>,
+    pub is_over: bool,
+    /// The last name given with `--once`.
+    pub once: Option<String>,
+}
+
+impl Past {
+    /// Replays the `records` of the journal at `path`, which must belong to `plan`.
+    pub fn read(records: &[Record], plan: &str, path: &Path) -> Result<Self, PlanError> {
+        let broken = |why: String| PlanError::PastRun { path: path.to_owned(), why };
+        let mut past = Past::default();
+        let mut session: Option<(Timestamp, Timestamp)> = None;
+        for record in records {
+            let line: Line = record.parse().map_err(|error| broken(error.to_string()))?;
+            if matches!(line, Line::Begin { .. }) {
+                past.seconds += session.take().map_or(0.0, |(begin, end)| seconds_between(begin, end));
+            }
+            let begin = session.map_or(record.time, |(begin, _)| begin);
+            session = Some((begin, record.time));
+            past.take(line, record.time, plan).map_err(broken)?;
+        }
+        past.seconds += session.map_or(0.0, |(begin, end)| seconds_between(begin, end));
+        Ok(past)
+    }
+
+    fn take(&mut self, line: Line, time: Timestamp, own: &str) -> Result<(), String> {
+        match line {
+            Line::Begin { plan, run, once, .. } => {
+                self.once = once.or(self.once.take());
+                if plan != own {
+                    return Err(format!("it belongs to the plan {plan}"));
+                }
+                if self.sessions == 0 {
+                    (self.run, self.began) = (run, time);
+                }
+                self.sessions += 1;
+            }
+            Line::Confirmed { waited_seconds, .. } => self.waited_seconds += waited_seconds,
+            Line::WarmUp { .. } => {}
+            Line::Warm { waited_seconds } => self.warm_up_seconds += waited_seconds,
+            Line::Overwriting { disk, begun } => drop(self.disks.insert(disk, begun)),
+            Line::Intent { step, generation: Some(generation), .. } => {
+                _ = self.generations.insert(step, generation)
+            }
+            Line::Intent { step, attempt, generation: None } => {
+                let known = self.steps.entry(step).or_default();
+                (known.in_doubt, known.attempts, known.begun) = (true, attempt, Some(time));
+                known.done = None;
+            }
+            Line::Done { step, how, seconds, observation } => {
+                let known = self.steps.entry(step).or_default();
+                (known.in_doubt, known.done, known.why) = (false, Some((how, seconds)), None);
+                self.observations.extend(observation);
+            }
+            Line::Failed { step, attempt, seconds, why } => {
+                let known = self.steps.entry(step).or_default();
+                (known.in_doubt, known.attempts, known.why) = (false, attempt, Some(why));
+                known.lost_seconds += seconds;
+            }
+            Line::Incomplete { step, why, .. } => _ = self.incomplete.insert(step, why),
+            Line::End { .. } => self.is_over = true,
+        }
+        Ok(())
+    }
+}
+
+fn seconds_between(begin: Timestamp, end: Timestamp) -> f64 {
+    let whole = end.seconds.saturating_sub(begin.seconds) as f64;
+    (whole + (f64::from(end.nanos) - f64::from(begin.nanos)) / 1e9).max(0.0)
+}
+
+/// Opens or creates the journal at `path`, and returns the earlier sessions of `plan` in it.
+pub fn open(path: &Path, plan: &str) -> Result<(Journal, Option<Past>), PlanError> {
+    if !path.exists() {
+        return Ok((Journal::create(path).map_err(failed)?, None));
+    }
+    let (journal, contents) = Journal::open(path).map_err(failed)?;
+    // A run interrupted before its first line was durable is treated as never started.
+    if contents.records.is_empty() {
+        return Ok((journal, None));
+    }
+    let past = Past::read(&contents.records, plan, path)?;
+    Ok((journal, Some(past)))
+}
+
+/// Appends `line`; it is durable when this returns.
+pub fn note(journal: &Mutex<Journal>, clock: &dyn Clock, line: &Line) -> Result<(), PlanError> {
+    // The journal stays valid even if a thread panicked, because it removes incomplete lines itself.
+    let mut journal = journal.lock().unwrap_or_else(PoisonError::into_inner);
+    journal.append(clock.now(), line).map(drop).map_err(failed)
+}
+
+/// Archives the journal at `from` alongside the journals of past runs.
+pub fn archive_journal(from: &Path, run: &str) -> Result<PathBuf, PlanError> {
+    let directory = from.parent().unwrap_or(Path::new(".")).to_owned();
+    let to = directory.join(format!("run-{run}.journal"));
+    std::fs::rename(from, &to).map_err(|error| PlanError::Journal(SysError::at("put away", from, error)))?;
+    sync_dir(&directory).map_err(PlanError::Journal)?;
+    Ok(to)
+}
+
+pub fn failed(error: JournalError) -> PlanError {
+    match error {
+        JournalError::Sys(error) => PlanError::Journal(error),
+        other => PlanError::Log(other),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use machine::action::DiskIdentity;
+
+    use super::*;
+
+    #[test]
+    fn only_a_disk_that_was_found_fit_counts_as_begun() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("journal");
+        let identity = DiskIdentity { path: Some("/dev/sdb".into()), ..DiskIdentity::default() };
+        let begun = BegunDisk { identity, boot: Some("b1".into()) };
+        let step = || "partition:disk0".to_owned();
+        let lines = [
+            Line::Begin { plan: "p".into(), run: "r".into(), tool: "0".into(), once: None },
+            Line::Intent { step: step(), attempt: 1, generation: None },
+            Line::Failed { step: step(), attempt: 1, seconds: 0.0, why: "mounted at /x".into() },
+            Line::Done { step: step(), how: Completion::Assumed, seconds: 0.0, observation: None },
+        ];
+        let (mut journal, _) = open(&path, "p").unwrap();
+        for line in &lines {
+            journal.append(Timestamp::default(), line).unwrap();
+        }
+        drop(journal);
+        let (mut journal, past) = open(&path, "p").unwrap();
+        assert_eq!(past.unwrap().disks, BTreeMap::new(), "it was refused, or said to be done");
+        let line = Line::Overwriting { disk: "disk0".into(), begun: begun.clone() };
+        journal.append(Timestamp::default(), &line).unwrap();
+        drop(journal);
+        let past = open(&path, "p").unwrap().1.unwrap();
+        assert_eq!(past.disks, BTreeMap::from([("disk0".to_owned(), begun)]));
+    }
+}

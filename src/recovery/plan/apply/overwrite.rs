@@ -1,0 +1,73 @@
+//! Keeps a step from replacing live data a second time.
+//!
+//! A run may be killed after a load has committed and before the journal says so. The application then writes to the restored
+//! data, and a repeated load would discard that. So the journal records what identifies the live data before each attempt.
+//! While that is unchanged, no attempt has taken effect. Otherwise a person decides.
+//!
+//! `predecessors` does the same for the journals of other plans.
+
+use engine::sys::parallel::lock;
+use machine::action::Action;
+
+use crate::plan::apply::log::Line;
+use crate::plan::apply::shared::Shared;
+use crate::plan::artefact::Step;
+use crate::plan::error::StepError;
+use crate::plan::file::model::TargetKind;
+
+/// The first version whose plans say which actions replace live data.
+const OVERWRITES_SINCE: &str = "0.4.0";
+
+impl Shared<'_> {
+    /// Whether `action` may replace data that somebody has written since an earlier attempt.
+    pub(super) fn may_overwrite(&self, action: &Action) -> bool {
+        let content = &self.context.plan.content;
+        let is_unmarked = content.compare_tool(OVERWRITES_SINCE).is_lt() && action.places_database();
+        content.target.kind == TargetKind::RunningSystem && (action.overwrites.is_some() || is_unmarked)
+    }
+
+    /// Lets an `attempt` of `step` replace the live data, whose present `generation` is as `action::Overwrite` describes it.
+    pub(super) fn admit_overwrite(
+        &self,
+        step: &Step,
+        attempt: u32,
+        in_doubt: bool,
+        generation: Option<String>,
+    ) -> Result<(), StepError> {
+        let earlier = lock(&self.generations).get(&step.id).cloned();
+        let may_be_replaced = match (&earlier, &generation) {
+            (Some(earlier), Some(now)) => has_changed(earlier, now),
+            (None, Some(_)) => false,
+            (_, None) => in_doubt,
+        };
+        if may_be_replaced && !self.repeat.contains(&step.id) {
+            return Err(StepError::waiting(format!(
+                "an earlier attempt may have put the data in place already, and loading them again would discard what \
+                 was written since; check, then use --assume-done {0} or --repeat {0}",
+                step.id
+            )));
+        }
+        let Some(generation) = generation.filter(|text| !text.is_empty()) else { return Ok(()) };
+        self.note(&Line::Intent { step: step.id.clone(), attempt, generation: Some(generation.clone()) })?;
+        lock(&self.generations).insert(step.id.clone(), generation);
+        Ok(())
+    }
+}
+
+/// True if both are of the same destination, and differ.
+fn has_changed(earlier: &str, now: &str) -> bool {
+    earlier != now && earlier.split(' ').next() == now.split(' ').next()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::has_changed;
+
+    #[test]
+    fn only_a_change_inside_the_same_destination_counts() {
+        assert!(has_changed("16384 aa", "16384 bb") && has_changed("file", "file 12"));
+        assert!(!has_changed("16384 aa", "16384 aa"));
+        assert!(!has_changed("16384 aa", "16500 bb"), "a swap tells by itself");
+        assert!(!has_changed("16384 aa", ""));
+    }
+}

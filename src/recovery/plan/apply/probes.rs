@@ -1,0 +1,226 @@
+//! Runs checks after a restore, retrying each until it passes or times out.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::net::{TcpStream, ToSocketAddrs as _};
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use engine::browse::diff::{Change, ChangeKind, DiffOptions};
+use engine::browse::diff_live::{Live, diff_live};
+use engine::browse::path::SnapPath;
+use engine::browse::pipe::with_contents;
+use engine::browse::reading::root_of;
+use engine::browse::walk::look_up;
+use engine::filter::Patterns;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::tree::EntryKind;
+use engine::sys::exact_path::bytes_of;
+use engine::sys::http::{HttpClient, HttpOptions, HttpRequest};
+use engine::sys::namespace;
+
+use crate::plan::apply::commands::Runner;
+use crate::plan::apply::context::Context;
+use crate::plan::error::StepError;
+use crate::plan::files::{below, reading};
+use crate::plan::probe::{Compared, Probe, Verify};
+use crate::plan::sandbox::Confinement;
+
+/// The delay between attempts.
+const PAUSE: Duration = Duration::from_millis(500);
+const CONNECT_LIMIT: Duration = Duration::from_secs(5);
+/// Maximum bytes of a file that are searched for the expected text.
+const FILE_MAX_BYTES: u64 = 64 << 20;
+const ANSWER_SHOWN_CHARS: usize = 200;
+/// Buffer size for comparing files.
+const COMPARED_BYTES: usize = 64 << 10;
+/// Maximum differences listed.
+const LISTED_MAX: usize = 5;
+
+/// Repeats a check until it succeeds or times out.
+pub fn verify(runner: &Runner<'_>, verify: &Verify) -> Result<(), StepError> {
+    let context = runner.shared.context;
+    let until = Instant::now() + Duration::from_secs(verify.within_seconds);
+    loop {
+        match once(runner, &verify.probe) {
+            Err(StepError::Failed { why, .. }) if Instant::now() < until => {
+                if context.interrupt.is_set() {
+                    return Err(StepError::Interrupted);
+                }
+                context.monitor.event(engine::base::monitor::Event::Detail(&why));
+                thread::sleep(PAUSE);
+            }
+            result => return result,
+        }
+    }
+}
+
+fn once(runner: &Runner<'_>, probe: &Probe) -> Result<(), StepError> {
+    let (context, confinement) = (runner.shared.context, runner.confinement.as_deref());
+    let root = &context.plan.content.target.root;
+    match probe {
+        Probe::Command { command, expect, contains } => {
+            let finished = runner.succeed(command)?;
+            answers(&command.display(), &finished.text(), expect.as_deref(), contains.as_deref())
+        }
+        Probe::Http { url, status, contains } => {
+            inside(confinement, || http(url, *status, contains.as_deref()))
+        }
+        Probe::Port { host, port } => inside(confinement, || connect(host, *port)),
+        Probe::File { path, contains, min_bytes } => file(root, path, contains.as_deref(), *min_bytes),
+        Probe::Checksum { paths, exclude } => compare_all(runner, paths, exclude),
+    }
+}
+
+/// Checks that `text`, the output of `who`, equals `expect` and includes `contains`.
+fn answers(who: &str, text: &str, expect: Option<&str>, contains: Option<&str>) -> Result<(), StepError> {
+    let fault = match (expect, contains) {
+        (Some(expect), _) if expect.trim() != text.trim() => format!("not {expect:?}"),
+        (_, Some(contains)) if !text.contains(contains) => format!("without {contains:?}"),
+        _ => return Ok(()),
+    };
+    Err(StepError::failed(format!("{who} answered {:?}, {fault}", short(text))))
+}
+
+/// Truncates output for use in an error message.
+fn short(text: &str) -> String {
+    text.trim().chars().take(ANSWER_SHOWN_CHARS).collect()
+}
+
+/// Runs `act` on a thread that uses the sandbox's network, if there is one.
+fn inside<T: Send>(
+    confinement: Option<&Confinement>,
+    act: impl FnOnce() -> Result<T, StepError> + Send,
+) -> Result<T, StepError> {
+    let Some(confinement) = confinement else { return act() };
+    let pid = confinement.network();
+    let joined = thread::scope(|scope| {
+        let entered = scope.spawn(move || {
+            namespace::enter_network(pid)?;
+            act()
+        });
+        entered.join()
+    });
+    joined.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+fn http(url: &str, status: Option<u16>, contains: Option<&str>) -> Result<(), StepError> {
+    let client = HttpClient::new(HttpOptions::default())?;
+    let answer = client.send(&HttpRequest::new("GET", url))?;
+    if status.map_or(answer.is_success(), |status| answer.status == status) {
+        return answers(url, &answer.text(), None, contains);
+    }
+    let wanted = status.map_or("200 to 299".to_owned(), |status| status.to_string());
+    let short = short(&answer.text());
+    Err(StepError::failed(format!("{url} answered with status {}, not {wanted}: {short:?}", answer.status)))
+}
+
+fn connect(host: &str, port: u16) -> Result<(), StepError> {
+    let failed =
+        |error: io::Error| StepError::failed(format!("nothing answers at {host} port {port}: {error}"));
+    let addresses = (host, port).to_socket_addrs().map_err(failed)?;
+    let mut last = io::Error::other("the name has no address");
+    for address in addresses {
+        match TcpStream::connect_timeout(&address, CONNECT_LIMIT) {
+            Ok(_) => return Ok(()),
+            Err(error) => last = error,
+        }
+    }
+    Err(failed(last))
+}
+
+fn file(root: &str, path: &str, contains: Option<&str>, min_bytes: Option<u64>) -> Result<(), StepError> {
+    let at = below(root, path);
+    let failed = |why: String| StepError::failed(format!("{}: {why}", at.display()));
+    let stat = std::fs::symlink_metadata(&at).map_err(|error| failed(error.to_string()))?;
+    if let Some(least) = min_bytes.filter(|least| stat.len() < *least) {
+        return Err(failed(format!("it has {} bytes, fewer than {least}", stat.len())));
+    }
+    let Some(contains) = contains else { return Ok(()) };
+    if !stat.is_file() {
+        return Err(failed("it is not a regular file".into()));
+    }
+    let mut text = Vec::new();
+    let read = std::fs::File::open(&at).and_then(|file| file.take(FILE_MAX_BYTES).read_to_end(&mut text));
+    read.map_err(|error| failed(error.to_string()))?;
+    if String::from_utf8_lossy(&text).contains(contains) {
+        Ok(())
+    } else {
+        Err(failed(format!("it does not contain {contains:?}")))
+    }
+}
+
+fn compare_all(runner: &Runner<'_>, paths: &[Compared], exclude: &[String]) -> Result<(), StepError> {
+    let snapshot = runner.snapshot()?;
+    let mut differences: Vec<String> = Vec::new();
+    for compared in paths {
+        compare(runner.shared.context, &snapshot, compared, exclude, &mut differences)?;
+    }
+    if differences.is_empty() {
+        return Ok(());
+    }
+    let more = match differences.len().saturating_sub(LISTED_MAX) {
+        0 => String::new(),
+        more => format!(" and {more} more"),
+    };
+    differences.truncate(LISTED_MAX);
+    Err(StepError::failed(format!("different from the snapshot: {}{more}", differences.join(", "))))
+}
+
+/// Compares one path byte for byte, ignoring extra files in the target.
+fn compare(
+    context: &Context<'_>,
+    snapshot: &Snapshot,
+    compared: &Compared,
+    exclude: &[String],
+    differences: &mut Vec<String>,
+) -> Result<(), StepError> {
+    let reading = reading(context.indexed, context.interrupt);
+    let path = SnapPath::parse(bytes_of(&compared.from))?;
+    let at = below(&context.plan.content.target.root, &*compared.to);
+    let is_same = match look_up(&reading, &root_of(snapshot)?, &path)? {
+        Some(entry) if entry.kind == EntryKind::File => {
+            with_contents(&reading, snapshot, &path, |contents| holds(&at, contents))?
+        }
+        Some(entry) if entry.kind == EntryKind::Symlink => {
+            std::fs::read_link(&at).ok().map(|to| to.into_os_string().into_encoded_bytes()) == entry.target
+        }
+        Some(entry) if entry.kind != EntryKind::Dir => true,
+        _ => {
+            // Attachments are never restored as files.
+            let exclude = [exclude, &["/.lifeboat".to_owned()]].concat();
+            // Invalid patterns were rejected when the plan was built.
+            let excluded = Patterns::new(&exclude).unwrap_or_default();
+            let options = DiffOptions { contents_only: true, is_brief: false };
+            let mut see = |change: Change| {
+                let is_dir = change.old_type == Some(EntryKind::Dir);
+                let is_excluded = excluded.covers(change.path.as_bytes(), 0, is_dir);
+                if change.change != ChangeKind::Added && !is_excluded {
+                    differences.push(change.path);
+                }
+                Ok(())
+            };
+            diff_live(&reading, snapshot, (&path, &at), Live::Whole, options, &mut see)?;
+            true
+        }
+    };
+    differences.extend((!is_same).then(|| at.display().to_string()));
+    Ok(())
+}
+
+/// Whether the file at `path` has exactly these `contents`.
+fn holds(path: &Path, contents: &mut dyn Read) -> io::Result<bool> {
+    let is_file = std::fs::symlink_metadata(path).is_ok_and(|stat| stat.is_file());
+    let Some(mut file) = is_file.then(|| File::open(path).ok()).flatten() else { return Ok(false) };
+    let (mut wanted, mut found) = (vec![0; COMPARED_BYTES], vec![0; COMPARED_BYTES]);
+    loop {
+        let len = contents.read(&mut wanted)?;
+        if len == 0 {
+            return Ok(matches!(file.read(&mut found), Ok(0)));
+        }
+        if file.read_exact(&mut found[..len]).is_err() || wanted[..len] != found[..len] {
+            return Ok(false);
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! The steps of a rebuild that are no commands. Each returns its flaws: the machine starts with them, but is not what it was.
+
+use std::path::{Path, PathBuf};
+
+use engine::base::error_kind::chain;
+use engine::restore::device::{Target, Watch};
+use engine::restore::guard::Guards;
+use engine::text::format::size;
+use machine::action::CommandLine;
+use machine::capture::storage_now;
+use machine::rebuild::inspect::Inspection;
+
+use crate::plan::apply::commands::Runner;
+use crate::plan::artefact::Files;
+use crate::plan::error::StepError;
+use crate::plan::files::{entry_at, reading};
+
+/// Fails if the machine would not start.
+pub(super) fn inspect(runner: &Runner<'_>, inspection: &Inspection) -> Result<Vec<String>, StepError> {
+    let (context, likeness, mut probed) = (runner.shared.context, &inspection.likeness, String::new());
+    for node in &inspection.nodes {
+        // One at a time: blkid stops at a device that holds nothing.
+        probed.push_str(&runner.run(&CommandLine::new(["blkid", "-p", "-o", "export", node]))?.text());
+    }
+    let faults = inspection.faults(&probed).join("; ");
+    if !faults.is_empty() {
+        return Err(StepError::failed(format!("the machine would not start: {faults}")));
+    }
+    let (made, mut flaws) = (storage_now(&probed, context.interrupt), Vec::new());
+    for expected in &likeness.devices {
+        let node = resolve(runner, &expected.node)?;
+        flaws.extend(expected.differences(
+            made.devices.iter().find(|one| Path::new(&one.name).canonicalize().is_ok_and(|own| own == node)),
+        ));
+    }
+    for file in naming(runner, &inspection.root, &["/etc"], &likeness.old_names)? {
+        context.operator.note(&format!("{file} still names a disk or a network card of the old machine"));
+    }
+    let choosy =
+        naming(runner, &inspection.root, &["/etc/netplan", "/etc/systemd/network"], &likeness.old_cards)?;
+    flaws.extend(choosy.iter().map(|file| {
+        format!("{file} names the driver or slot of an old network card, and may not find the new one")
+    }));
+    Ok(flaws)
+}
+
+fn resolve(runner: &Runner<'_>, node: &str) -> Result<PathBuf, StepError> {
+    let node = PathBuf::from(
+        runner
+            .shared
+            .bound(&CommandLine::new([node]))
+            .map_err(|error| StepError::failed(chain(&error)))?
+            .argv
+            .concat(),
+    );
+    Ok(node.canonicalize().unwrap_or(node))
+}
+
+/// The files below the `directories` of `root` that have one of `words`. LVM's are records of the past.
+fn naming(
+    runner: &Runner<'_>,
+    root: &str,
+    directories: &[&str],
+    words: &[String],
+) -> Result<Vec<String>, StepError> {
+    if words.is_empty() {
+        return Ok(Vec::new());
+    }
+    let grep = ["grep", "-rlsiFf-"]
+        .map(str::to_owned)
+        .into_iter()
+        .chain(directories.iter().map(|path| format!("{root}{path}")));
+    let found = runner.run(&CommandLine::new(grep).reads(words.join("\n")))?.text();
+    Ok(found
+        .lines()
+        .filter_map(|path| path.strip_prefix(root))
+        .filter(|path| !path.starts_with("/etc/lvm/"))
+        .map(str::to_owned)
+        .collect())
+}
+
+/// Writes the saved disk `path` to `node`. A guest's volume that fails must not keep its host from starting.
+pub(super) fn fill(runner: &Runner<'_>, path: &str, node: &str) -> Result<Vec<String>, StepError> {
+    let (context, snapshot) = (runner.shared.context, runner.snapshot()?);
+    let Some(entry) = entry_at(&reading(context.indexed, context.interrupt), &snapshot, path.as_ref()) else {
+        return Ok(vec![format!("{path} cannot be read in the snapshot")]);
+    };
+    let trust = context.safeguards.trust_files(context.indexed, &snapshot, &Files::default());
+    let guards = Guards { protected: &context.safeguards.protected, trust, typed_excludes: &[] };
+    let watch = Watch { monitor: context.monitor, interrupt: context.interrupt };
+    let wrong_bytes =
+        Target::open(context.indexed, &entry, &resolve(runner, node)?, guards).and_then(|target| {
+            target.write(&target.compare(watch)?, watch)?;
+            Ok(target.compare(watch)?.bytes())
+        });
+    Ok(match wrong_bytes {
+        _ if context.interrupt.is_set() => return Err(StepError::Interrupted),
+        Ok(0) => Vec::from_iter(
+            entry.fault.as_ref().map(|why| format!("{path} is incomplete in the snapshot: {why}")),
+        ),
+        Ok(bytes) => vec![format!(
+            "{} of {path} differ from the snapshot; see `lifeboat check --read-data`",
+            size(bytes)
+        )],
+        Err(error) => vec![format!("{path} is not restored: {}; see lifeboat-disks(7)", chain(&error))],
+    })
+}

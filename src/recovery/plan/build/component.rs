@@ -1,0 +1,35 @@
+//! The context in which the steps of one component are built.
+
+use engine::base::ids::SnapshotId;
+use machine::action::CommandLine;
+
+use crate::plan::error::PlanError;
+use crate::plan::file::model::{Component, PlanFile, Words};
+
+/// Values that all steps of one component share.
+pub struct ComponentContext<'a> {
+    pub file: &'a PlanFile,
+    pub root: &'a str,
+    pub name: &'a str,
+    pub component: &'a Component,
+    pub snapshot: SnapshotId,
+    /// The steps that must finish before this component starts.
+    pub after: Vec<String>,
+}
+
+impl ComponentContext<'_> {
+    /// Converts a command from the plan file into a runnable command line.
+    pub fn line(&self, words: &Words, inside: bool) -> CommandLine {
+        CommandLine {
+            argv: words.0.clone(),
+            chroot: (inside && self.root != "/").then(|| self.root.to_owned()),
+            limit_seconds: self.component.time_limit.map(|limit| limit.as_secs()),
+            ..CommandLine::default()
+        }
+    }
+
+    /// An error about this component.
+    pub fn fault(&self, why: impl Into<String>) -> PlanError {
+        PlanError::Component { component: self.name.to_owned(), why: why.into() }
+    }
+}

@@ -1,0 +1,277 @@
+//! Turns the dumps in a snapshot into steps that load and compare them.
+//!
+//! On a running machine (`running-system`), every kind of dump is loaded into the machine's servers. A
+//! sandbox must not use those servers, so a temporary one is started for the run
+//! (`database::throwaway`), and file-based databases are restored below the root. A machine that is
+//! being rebuilt starts its own servers below its root (`database::resident`).
+
+use std::path::Path;
+
+use database::driver::Usual;
+use database::engines;
+use database::load::actions;
+use database::manifest::{self, Manifest};
+use database::resident::Resident;
+use database::restore::Target;
+use database::throwaway::Throwaway;
+use database::throwaway::image::Image;
+use engine::base::error_kind::{ErrorKind, chain};
+use engine::base::monitor::Event;
+use engine::browse::cat::cat;
+use engine::browse::path::SnapPath;
+use engine::browse::reading::Reading;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
+use engine::repo::snapshot::engine::Engine;
+use engine::sys::meta::owners::Owners;
+
+use crate::plan::artefact::Step;
+use crate::plan::build::component::ComponentContext;
+use crate::plan::build::{Context, cluster};
+use crate::plan::error::PlanError;
+use crate::plan::file::model::{OnFailure, TargetKind};
+use crate::plan::files::reading;
+use crate::plan::load::Loader;
+use crate::plan::look;
+
+const REPLACE: &str = "replace";
+
+/// The steps of a `databases` component, one for each selected dump. Servers to start go into `servers`.
+pub fn steps(
+    context: &Context<'_>,
+    component_context: &ComponentContext<'_>,
+    snapshot: &Snapshot,
+    servers: &mut Vec<Throwaway>,
+) -> Result<Vec<Step>, PlanError> {
+    let component = component_context.component;
+    let (replace, resumes) = (component.method.as_deref() == Some(REPLACE), component.resumes);
+    let dumps: Vec<&Attachment> =
+        snapshot.attachments.iter().filter(|one| one.kind == KIND_DATABASE).collect();
+    if let Some(missing) = component.only.iter().find(|name| dumps.iter().all(|dump| dump.name != **name)) {
+        let there = dumps.iter().map(|dump| dump.name.as_str()).collect::<Vec<_>>().join(", ");
+        return Err(component_context.fault(format!("the snapshot has no dump {missing:?}; it has {there}")));
+    }
+    let is_selected = |dump: &&&Attachment| component.selects(|name| name == dump.name);
+    cluster::expect_one(component_context, dumps.iter().filter(is_selected).copied())?;
+    let mut steps = Vec::new();
+    for dump in dumps.iter().filter(is_selected) {
+        let server = server(component_context, dump, servers)?;
+        let is_rebuilt = component_context.file.target.kind == TargetKind::BareMetal;
+        let resident = Resident::of(dump, component_context.root).filter(|_| is_rebuilt);
+        let target = match (&server, &resident) {
+            (Some(server), _) => server.target(),
+            (_, Some(resident)) => resident.target(),
+            _ => target(component_context, dump, replace)?,
+        };
+        let target =
+            Target { snapshot: snapshot.id.short(), resumes, without: component.restored.clone(), ..target };
+        let target = Target {
+            databases: component.databases.clone(),
+            rename: component.r#as.clone(),
+            tables: component.tables.clone(),
+            accept: component.accept,
+            ..target
+        };
+        let target = cluster::aim(context, component_context, (snapshot, dump), server.as_ref(), target)?;
+        let manifest = manifest_of(context, component_context, snapshot, dump)?;
+        let mut made = actions(dump, manifest.as_ref(), &target)
+            .map_err(|error| component_context.fault(error.to_string()))?;
+        let reading = reading(context.indexed, context.interrupt);
+        let loader = Loader::new(reading, snapshot, context.safeguards);
+        made.iter()
+            .try_for_each(|action| loader.admit(action))
+            .map_err(|error| component_context.fault(error.why))?;
+        if let Some(server) = server {
+            made = server.around(made);
+            servers.push(server);
+        } else if let Some(resident) = resident {
+            made = resident.around(made);
+        }
+        let optional: Vec<String> =
+            made.iter().flat_map(|one| &one.fallback).map(|one| one.without.clone()).collect();
+        for action in made {
+            let own = |ids: &[String]| {
+                ids.iter().map(|id| format!("{}/{id}", component_context.name)).collect::<Vec<_>>()
+            };
+            let needs = component_context.after.iter().cloned().chain(own(&action.needs)).collect();
+            let after = own(&action.after);
+            let title = format!("{}: {}", dump.name, action.title);
+            let goes_on = optional.contains(&action.id).then_some(OnFailure::Continue);
+            let step = component_context.action(action, needs);
+            steps.push(Step { title, after, on_failure: goes_on.unwrap_or(step.on_failure), ..step });
+        }
+    }
+    if steps.is_empty() {
+        Err(component_context.fault("the snapshot has no dump of the selected databases"))
+    } else {
+        Ok(steps)
+    }
+}
+
+/// The server to start for `dump`, if it needs one in a sandbox.
+fn server(
+    component_context: &ComponentContext<'_>,
+    dump: &Attachment,
+    others: &[Throwaway],
+) -> Result<Option<Throwaway>, PlanError> {
+    let is_sandbox = component_context.file.target.kind == TargetKind::Sandbox
+        && component_context.component.container.is_none();
+    let daemon_of = |engine| engines::driver(engine).daemon().filter(|_| is_sandbox);
+    let engine = dump.engine().and_then(daemon_of).map(|daemon| daemon.maker(dump));
+    let Some((engine, daemon)) = engine.zip(engine.and_then(daemon_of)) else { return Ok(None) };
+    let Usual { account, port, programs, .. } = daemon.usual();
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    if !dump.name.bytes().all(is_plain) || dump.name.starts_with('.') {
+        return Err(
+            component_context.fault(format!("the name of the dump {:?} cannot name a directory", dump.name))
+        );
+    }
+    let (name, root) = (dump.name.clone(), component_context.root.to_owned());
+    let wants_image = component_context.component.bin_dir.is_none();
+    if let Some(image) = wants_image.then(|| Image::of(dump)).flatten() {
+        let account = component_context.component.run_as.clone().unwrap_or_else(|| account.to_owned());
+        let bin_dir = dump.details.get("bin_dir").cloned();
+        return Ok(Some(Throwaway {
+            name,
+            engine,
+            daemon,
+            root,
+            account,
+            bin_dir,
+            port,
+            image: Some(image),
+            settings: daemon.settings(dump),
+        }));
+    }
+    let major = dump.version.as_deref().and_then(look::major);
+    let recorded = || {
+        let dir = dump.details.get("bin_dir").filter(|dir| daemon.is_in(Path::new(dir)));
+        dir.cloned().map(Some)
+    };
+    let bin_dir = match &component_context.component.bin_dir {
+        Some(dir) => daemon.is_in(Path::new(dir)).then(|| Some(dir.clone())),
+        // A base backup needs its own major version, whichever programs have fetched it.
+        None if engine.is_base_backup() => daemon.find(major).or_else(recorded),
+        None => recorded().or_else(|| daemon.find(major)),
+    };
+    let Some(bin_dir) = bin_dir else {
+        return Err(component_context.fault(no_server(component_context, dump, engine, programs)));
+    };
+    let owners = Owners::new();
+    let account = match &component_context.component.run_as {
+        Some(name) if owners.uid_of(name).is_none_or(|uid| uid == 0) => {
+            return Err(component_context.fault(format!(
+                "`run_as` must be an account of this machine other than \
+                 root, not {name:?}"
+            )));
+        }
+        Some(name) => name.clone(),
+        None if owners.uid_of(account).is_some() => account.to_owned(),
+        None => "nobody".to_owned(),
+    };
+    let recorded = dump.details.get("port").and_then(|port| port.parse().ok()).filter(|port| *port > 0);
+    let mut port: u16 = recorded.unwrap_or(port);
+    while others.iter().any(|other| other.port == port) {
+        port = port.checked_add(1).unwrap_or(1024);
+    }
+    Ok(Some(Throwaway {
+        name,
+        engine,
+        daemon,
+        root,
+        account,
+        bin_dir,
+        port,
+        image: None,
+        settings: daemon.settings(dump),
+    }))
+}
+
+/// Why there is no server for `dump`, and what to do about it.
+fn no_server(
+    component_context: &ComponentContext<'_>,
+    dump: &Attachment,
+    engine: Engine,
+    programs: &str,
+) -> String {
+    let version = dump.version.as_deref().unwrap_or("an unknown version");
+
+    let pull = dump.details.get("image").map(|image| format!("pull the image {image}, ")).unwrap_or_default();
+    let looked = component_context.component.bin_dir.as_deref().unwrap_or("the usual places");
+    format!(
+        "the dump {} ({} {version}) needs {programs}, and there is none in {looked}; {pull}install the \
+         server (it need not run), set `bin_dir`, or leave the dump out",
+        dump.name,
+        engine.name()
+    )
+}
+
+/// The destination of `dump` on this target, if no server is started for it.
+fn target(
+    component_context: &ComponentContext<'_>,
+    dump: &Attachment,
+    replace: bool,
+) -> Result<Target, PlanError> {
+    let target = Target { replace, path: component_context.component.file.clone(), ..Target::default() };
+    let kind = component_context.file.target.kind;
+    if let Some(inside) = &component_context.component.container {
+        let container = dump.engine().is_some_and(Engine::loads_by_client).then(|| inside.clone());
+        return Ok(Target { container, ..target });
+    }
+    let path = dump.details.get("path").filter(|_| dump.engine().is_some_and(Engine::is_file));
+    // Server dumps always go to this machine's own server, wherever files are restored.
+    if kind == TargetKind::RunningSystem && (component_context.root == "/" || path.is_none()) {
+        return Ok(target);
+    }
+    let Some(path) = path else {
+        return Err(component_context.fault(format!(
+            "the dump {} needs a running server, and the target has none yet; leave it out, then load \
+             it with `lifeboat database restore` or a plan with the target `running-system`",
+            dump.name
+        )));
+    };
+    Ok(match kind {
+        // Use the tools of the machine being rebuilt, not those of the rescue system.
+        TargetKind::BareMetal => Target { chroot: Some(component_context.root.to_owned()), ..target },
+        _ => {
+            let path = target.path.as_ref().unwrap_or(path);
+            let path = format!("{}{path}", component_context.root.trim_end_matches('/'));
+            Target { path: Some(path), replace: replace || kind == TargetKind::Sandbox, ..target }
+        }
+    })
+}
+
+/// The manifest used to verify a loaded dump; `None` if it is absent or damaged.
+fn manifest_of(
+    context: &Context<'_>,
+    component_context: &ComponentContext<'_>,
+    snapshot: &Snapshot,
+    dump: &Attachment,
+) -> Result<Option<Manifest>, PlanError> {
+    match read_manifest(&reading(context.indexed, context.interrupt), snapshot, dump) {
+        Err(PlanError::Browse(error)) if error.kind() == ErrorKind::Damage => {
+            // The databases can still be loaded without the manifest.
+            let text = format!("{} cannot be compared with its dump: {}", dump.name, chain(&error));
+            context.monitor.event(Event::Warning(&text));
+            Ok(None)
+        }
+        Err(PlanError::Component { why, .. }) => Err(component_context.fault(why)),
+        read => read,
+    }
+}
+
+/// The results that were recorded with `dump`; `None` if there are none.
+pub fn read_manifest(
+    reading: &Reading<'_>,
+    snapshot: &Snapshot,
+    dump: &Attachment,
+) -> Result<Option<Manifest>, PlanError> {
+    let Some(file) = dump.files.iter().find(|file| file.role == manifest::ROLE) else { return Ok(None) };
+    let path = format!("{}/{}", dump.path, file.path);
+    let mut bytes = Vec::new();
+    cat(reading, snapshot, &SnapPath::parse(path.as_bytes())?, &mut bytes)?;
+    serde_json::from_slice(&bytes).map(Some).map_err(|error| PlanError::Component {
+        component: dump.name.clone(),
+        why: format!("cannot read {path}: {error}"),
+    })
+}

@@ -1,0 +1,203 @@
+//! Computes the forecast for a plan.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
+
+use engine::base::ids::PackName;
+use engine::restore::repository::RepositorySource;
+use engine::restore::source::SourceError;
+use engine::restore::source::{PackRef, Source as _};
+use engine::store::archive::{ArchiveClass, WarmUpSpeed};
+use engine::text::format::counted;
+
+use crate::plan::artefact::{Amount, Content, Files, Part, Step, Work};
+use crate::plan::build::{Context, pinned_of};
+use crate::plan::error::PlanError;
+use crate::plan::file::model::TargetKind;
+use crate::plan::forecast::{Estimate, Forecast, Objective, WarmUp};
+use crate::plan::look;
+use crate::plan::packages::install_command;
+use crate::plan::predict::{Load, estimate, method_of, nominal, play, total};
+
+/// Bytes read to measure the repository's speed.
+const MEASURED_BYTES: u64 = 8 << 20;
+/// Minimum bytes for a valid measurement. A smaller read would time a cache, not the repository.
+const MEASURED_LEAST_BYTES: u64 = 512 << 10;
+/// The packs are read one after another, and a long history has thousands of small ones.
+const MEASURED_PACKS_MAX: usize = 8;
+
+/// The forecast for `content`; `missing` are programs that are not installed.
+pub fn forecast(
+    context: &Context<'_>,
+    content: &Content,
+    missing: Vec<String>,
+) -> Result<Forecast, PlanError> {
+    let place = place_of(content);
+    let measured = measured(context, content, &place);
+    let mut estimates: BTreeMap<String, Estimate> = BTreeMap::new();
+    for step in &content.steps {
+        let method = method_of(step);
+        let measured = measured.filter(|_| matches!(step.work, Work::Files(_)));
+        let load = load_of(step, content);
+        estimates.insert(step.id.clone(), estimate(context.history, &method, &place, load, measured));
+    }
+    let expected: Vec<f64> = content.steps.iter().map(|step| estimates[&step.id].expected_seconds).collect();
+    let times = play(&content.steps, &expected, content.parallel);
+    let timeline = content.steps.iter().map(|step| step.id.clone()).zip(times).collect();
+    let whole = total(&content.steps, &estimates, content.parallel, &|_| true);
+    let (warm_up, warm_up_seconds) = cold(context, content)?;
+    let warming = warm_up_seconds.unwrap_or(0) as f64;
+    let mut verdicts = content.verdicts(Objective::Rto, |part| {
+        let counts = |step: &Step| part.is_none_or(|part| step.component == part.name);
+        let time = total(&content.steps, &estimates, content.parallel, &counts);
+        (time.expected_seconds + warming, time.high_seconds + warming)
+    });
+    verdicts.extend(content.verdicts(Objective::Rpo, |part| {
+        let age = |part: &Part| {
+            let pinned = pinned_of(content, part.snapshot);
+            pinned.map_or(0, |pinned| context.now.seconds.saturating_sub(pinned.time.seconds).max(0)) as f64
+        };
+        let age = part.map_or_else(|| content.components.iter().map(age).fold(0.0, f64::max), age);
+        (age, age)
+    }));
+    let space = look::space(content)?;
+    Ok(Forecast {
+        time: context.now,
+        steps: estimates,
+        timeline,
+        total: whole,
+        verdicts,
+        space,
+        warnings: warnings(content, &missing, &warm_up, context.file.is_compared),
+        uninstalled: missing,
+        warm_up,
+        warm_up_seconds,
+        ..Forecast::default()
+    })
+}
+
+/// The packs in cold storage, if the store has any, and the time needed to warm them up, in seconds.
+fn cold(context: &Context<'_>, content: &Content) -> Result<(Vec<WarmUp>, Option<u64>), PlanError> {
+    let packs: BTreeSet<PackName> =
+        content.steps.iter().flat_map(Step::packs).map(|used| used.pack).collect();
+    if packs.is_empty() || !context.indexed.reports_warmth() {
+        return Ok((Vec::new(), None));
+    }
+    let rows = context.indexed.pack_rows(&packs).map_err(SourceError::from)?;
+    let packs: Vec<PackName> = packs.into_iter().collect();
+    let warmth = context.indexed.warmth(&packs).map_err(PlanError::Store)?;
+    let bytes = |name: &PackName| rows.iter().find(|row| row.name == *name).map_or(0, |row| row.sealed_len);
+    let cold: Vec<(&PackName, ArchiveClass)> =
+        packs.iter().zip(warmth).filter_map(|(pack, warmth)| Some((pack, warmth.class()?))).collect();
+    let waits = cold.iter().filter_map(|(_, class)| class.expected_wait(WarmUpSpeed::Standard));
+    let longest = waits.map(|wait| wait.as_secs()).max();
+    let cold = cold.into_iter().map(|(pack, class)| WarmUp {
+        pack: *pack,
+        class: class.as_str().to_owned(),
+        bytes: bytes(pack),
+    });
+    Ok((cold.collect(), longest))
+}
+
+/// A key made of the repository and target kind, which together determine restore speed.
+pub fn place_of(content: &Content) -> String {
+    let kind = match content.target.kind {
+        TargetKind::BareMetal => "bare-metal",
+        TargetKind::RunningSystem => "running-system",
+        TargetKind::Sandbox if content.target.image.is_some() => "image",
+        TargetKind::Sandbox => "sandbox",
+    };
+    format!("{}/{kind}", content.repository.get(..8).unwrap_or_default())
+}
+
+/// The amount of work in a step.
+pub fn load_of(step: &Step, content: &Content) -> Load {
+    let of = |files: &Files| Load {
+        bytes: files.amount.bytes,
+        entries: files.amount.entries,
+        requests: files.amount.requests,
+    };
+    match &step.work {
+        Work::Files(files) => of(files),
+        // A checksum step reads everything that its component restored.
+        Work::Verify(_) if method_of(step) == "verify-checksum" => {
+            let own = content.steps.iter().filter(|other| other.component == step.component);
+            own.fold(Load::default(), |sum, other| match &other.work {
+                Work::Files(files) => Load { requests: 0, ..of(files) },
+                _ => sum,
+            })
+        }
+        _ => {
+            let Amount { bytes, requests, .. } = step.amount();
+            Load { bytes, entries: 0, requests }
+        }
+    }
+}
+
+/// Measures this machine's read slowdown against a reference machine, unless past runs give timings.
+fn measured(context: &Context<'_>, content: &Content, place: &str) -> Option<f64> {
+    if context.history.iter().any(|one| one.method == "files" && one.place == place) {
+        return None;
+    }
+    let largest = content.steps.iter().filter_map(|step| match &step.work {
+        Work::Files(files) => Some(files),
+        _ => None,
+    });
+    let files = largest.max_by_key(|files| files.amount.bytes)?;
+    // Without a measurement, the estimate is a guess, and is marked as one.
+    measure(context, files).filter(|factor| factor.is_finite())
+}
+
+/// Fetches and decrypts a part of `files`, and returns the slowdown against a reference machine.
+fn measure(context: &Context<'_>, files: &Files) -> Option<f64> {
+    let source = RepositorySource::new(context.indexed).ok()?;
+    let mut packs = Vec::from_iter(&files.packs);
+    packs.sort_by_key(|used| Reverse(used.bytes));
+    packs.truncate(MEASURED_PACKS_MAX);
+    let rows = context.indexed.pack_rows(&packs.iter().map(|used| used.pack).collect()).ok()?;
+    let begun = Instant::now();
+    let (mut bytes, mut requests) = (0u64, 0u64);
+    for used in packs {
+        let row = rows.iter().find(|row| row.name == used.pack)?;
+        let pack = PackRef { name: row.name, sealed_len: row.sealed_len };
+        let wanted = (MEASURED_BYTES - bytes).min(used.bytes);
+        bytes += source.read_plain(&pack, 0..wanted).ok()?.len() as u64;
+        requests += 1;
+        if bytes >= MEASURED_BYTES {
+            break;
+        }
+    }
+    let load = Load { bytes, entries: 0, requests };
+    (bytes >= MEASURED_LEAST_BYTES).then(|| begun.elapsed().as_secs_f64() / nominal("files", load))
+}
+
+fn warnings(content: &Content, missing: &[String], cold: &[WarmUp], is_compared: bool) -> Vec<String> {
+    let mut warnings: Vec<String> = missing
+        .iter()
+        .map(|name| format!("a step needs the program {name}, which is not installed"))
+        .collect();
+    warnings.extend(install_command(missing).map(|command| format!("to install what is missing: {command}")));
+    if !cold.is_empty() {
+        warnings.push(format!(
+            "{} in cold storage must be warmed up first; `lifeboat plan apply --warm-up` requests the \
+             warm-up (for a fee) and waits",
+            counted(cold.len() as u64, "pack", "packs")
+        ));
+    }
+    let verifies = |step: &Step| match &step.work {
+        Work::Files(files) => files.read_back,
+        work => matches!(work, Work::Verify(_)),
+    };
+    let is_verified = |name: &str| content.steps.iter().any(|step| step.component == name && verifies(step));
+    let without: Vec<&str> = content
+        .components
+        .iter()
+        .filter(|part| !is_verified(&part.name))
+        .map(|part| part.name.as_str())
+        .collect();
+    if !without.is_empty() && !is_compared {
+        warnings.push(format!("no check verifies {}", without.join(", ")));
+    }
+    warnings
+}

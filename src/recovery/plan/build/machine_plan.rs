@@ -1,0 +1,483 @@
+//! Turns captured system state into steps.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use engine::base::error_kind::chain;
+use engine::base::monitor::Interrupt;
+use engine::browse::cat::cat;
+use engine::browse::error::BrowseError;
+use engine::browse::path::SnapPath;
+use engine::repo::read::IndexedRepository;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::tree::EntryKind;
+use engine::sys::disk;
+use engine::sys::mounts::can_mount;
+use machine::action::{Action, CommandLine, DiskIdentity, Operation, Place, Stage, TargetDisk};
+use machine::capture;
+use machine::model::accounts::Accounts;
+use machine::model::boot::Firmware;
+use machine::model::containers::Engine;
+use machine::model::{DIRECTORY, FILE_NAME, SystemState};
+use machine::rebuild::bare_metal::{self, captured_disk};
+use machine::rebuild::converge::{self, Converge};
+use machine::rebuild::hardware::Comparison;
+use machine::rebuild::mounts;
+use machine::rebuild::request::{BareMetal, Bind, Identity, InterfaceHere, Mapped, Options, Room, Unmounted};
+
+use crate::plan::artefact::{Disk, DiskFound, Step, Target, Work};
+use crate::plan::build::Context;
+use crate::plan::build::component::ComponentContext;
+use crate::plan::disks;
+use crate::plan::error::PlanError;
+use crate::plan::file::model::{Component, DiskFile, DiskName, PlanFile, TargetKind};
+use crate::plan::files::entry_at;
+use crate::plan::files::reading;
+use crate::plan::present;
+
+/// The message for a snapshot without system state.
+const NO_STATE: &str = "the snapshot has no system state; back up with `lifeboat backup --system`";
+const IMAGE_SECTOR_BYTES: u32 = 512;
+
+#[derive(Debug, Default)]
+pub struct Machine {
+    /// The captured state, if the snapshot has one.
+    pub state: Option<SystemState>,
+    /// All actions of a rebuild, in order.
+    pub actions: Vec<Action>,
+    /// The mount points of the file systems that a rebuild makes.
+    pub points: Vec<String>,
+    /// The actions that programs of the rebuilt machine need.
+    binds: Vec<String>,
+    pub disks: Vec<Disk>,
+    pub found: BTreeMap<String, DiskFound>,
+    pub warnings: Vec<String>,
+    pub hardware: Comparison,
+    /// The directories that it showed in a second place.
+    pub doubles: Vec<Bind>,
+    pub unmounted: Vec<Unmounted>,
+}
+
+/// The stage for a component kind, if that kind consists of actions.
+pub fn stage_of(kind: &str) -> Option<Stage> {
+    Some(match kind {
+        "disks" => Stage::Disks,
+        "file-systems" => Stage::FileSystems,
+        "boot" => Stage::Boot,
+        "packages" => Stage::Packages,
+        "users" => Stage::Users,
+        "services" => Stage::Services,
+        _ => return None,
+    })
+}
+
+/// The system state that `snapshot` captured, if any.
+pub fn state_of(
+    indexed: &IndexedRepository,
+    interrupt: &Interrupt,
+    snapshot: &Snapshot,
+) -> Result<Option<SystemState>, PlanError> {
+    let path = format!("{DIRECTORY}/{FILE_NAME}");
+    let mut bytes = Vec::new();
+    let parsed = SnapPath::parse(path.as_bytes())?;
+    match cat(&reading(indexed, interrupt), snapshot, &parsed, &mut bytes) {
+        Ok(_) => {}
+        Err(BrowseError::NotFound { .. }) => return Ok(None),
+        Err(error) => return Err(error.into()),
+    }
+    let origin = format!("{path} of snapshot {}", snapshot.id.short());
+    let state = SystemState::from_json(&bytes, &origin).map_err(|error| fault("system", chain(&error)))?;
+    Ok(Some(state))
+}
+
+fn fault(component: &str, why: impl Into<String>) -> PlanError {
+    PlanError::Component { component: component.to_owned(), why: why.into() }
+}
+
+impl Machine {
+    /// Loads the machine captured in `snapshot`, and plans the actions that recreate it at `target`.
+    pub fn plan(context: &Context<'_>, snapshot: &Snapshot, target: &Target) -> Result<Self, PlanError> {
+        let mut machine =
+            Machine { state: state_of(context.indexed, context.interrupt, snapshot)?, ..Machine::default() };
+        let file = context.file;
+        if file.target.kind == TargetKind::RunningSystem && file.component.values().any(is_converged) {
+            let has_files =
+                snapshot.source_paths().iter().any(|source| Path::new("/etc/apt").starts_with(source));
+            return machine.converge(context, target, has_files);
+        }
+        if file.target.kind != TargetKind::BareMetal || !file.component.values().any(is_bare) {
+            return Ok(machine);
+        }
+        let Some(state) = machine.state.clone() else {
+            return Err(fault(
+                "disks",
+                format!(
+                    "snapshot {} has no system state; back up with `lifeboat backup --system`",
+                    snapshot.id.short()
+                ),
+            ));
+        };
+        let mut mapped = Vec::new();
+        for (number, wanted) in file.disk.iter().enumerate() {
+            mapped.push(machine.map(&state, number, wanted)?);
+        }
+        for disk in &machine.disks {
+            disks::expect_unused(&disk.disk.place, &target.root, &context.safeguards.protected.in_use())?;
+        }
+        let reading = reading(context.indexed, context.interrupt);
+        let is_directory = |path: &str| {
+            entry_at(&reading, snapshot, path.as_ref()).is_some_and(|entry| entry.kind == EntryKind::Dir)
+        };
+        machine.doubles = mounts::binds(&state.storage);
+        machine.doubles.retain(|bind| is_directory(&bind.source) || is_directory(&bind.target));
+        let nodes = machine
+            .found
+            .iter()
+            .filter_map(|(name, found)| Some((name.clone(), found.identity.path.clone()?)));
+        let present = present::look(nodes.collect(), context.interrupt);
+        let options = Options { present, binds: machine.doubles.clone(), ..options(file, &target.protect) };
+        let asked = BareMetal { state: &state, disks: &mapped, root: &target.root, options: &options };
+        let rebuild = bare_metal::plan(&asked).map_err(|error| fault("disks", chain(&error)))?;
+        expect_drivers(&rebuild.actions)?;
+        (machine.actions, machine.points, machine.binds) = (rebuild.actions, rebuild.points, rebuild.binds);
+        (machine.hardware, machine.unmounted) = (rebuild.hardware, rebuild.unmounted);
+        machine.warnings.extend(rebuild.warnings);
+        Ok(machine)
+    }
+
+    /// Actions for everything that the running system below `target` lacks.
+    fn converge(
+        mut self,
+        context: &Context<'_>,
+        target: &Target,
+        has_files: bool,
+    ) -> Result<Self, PlanError> {
+        let Some(mut state) = self.state.clone() else { return Err(fault("packages", NO_STATE)) };
+        let options =
+            capture::Options { root: target.root.clone().into(), ..capture::Options::new(context.now) };
+        let mut here =
+            capture::capture(&options, context.interrupt, context.monitor).map_err(PlanError::Look)?;
+        select(context.file, &mut state, &mut here.state)?;
+        // Accounts are finalised in the packages stage if the plan has both components, else under users.
+        let kinds: BTreeSet<&str> = context.file.component.values().map(|one| one.kind.as_str()).collect();
+        let has_packages = kinds.contains("packages") && kinds.contains("users");
+        let asked =
+            Converge { captured: &state, here: &here.state, root: &target.root, has_packages, has_files };
+        let rebuild = converge::plan(&asked).map_err(|error| fault("packages", chain(&error)))?;
+        self.actions = rebuild.actions;
+        self.warnings = rebuild.warnings;
+        Ok(self)
+    }
+
+    /// Maps the captured disk named by `wanted` to its replacement on this machine.
+    fn map(&mut self, state: &SystemState, number: usize, wanted: &DiskFile) -> Result<Mapped, PlanError> {
+        let name = format!("disk{number}");
+        let DiskName::Device(from) = &wanted.from else {
+            return Err(fault("disk", "`from` must name a disk of the snapshot, not an image"));
+        };
+        let captured = captured_disk(&state.storage, from);
+        let captured = captured.map_err(|error| fault("disk", chain(&error)))?;
+        let (place, size_bytes, sector_bytes) = match &wanted.to {
+            DiskName::Image(path) => {
+                let size = wanted.size.unwrap_or(captured.size_bytes);
+                (Place::Image { path: path.clone() }, size, IMAGE_SECTOR_BYTES)
+            }
+            DiskName::Device(identity) => {
+                let disk = disks::find(identity)?;
+                let found = disks::identity_of(&disk);
+                let size_bytes = disk.size_bytes;
+                let identity = if found.is_anonymous() {
+                    self.warnings.push(format!(
+                        "{} has no serial number, so it is known only by its device node, which may refer \
+                         to another disk after a restart",
+                        disk.path
+                    ));
+                    found.clone()
+                } else {
+                    DiskIdentity { path: None, ..found.clone() }
+                };
+                self.found.insert(name.clone(), DiskFound { identity: found, size_bytes });
+                (Place::Device(identity), size_bytes, disk.sector_bytes)
+            }
+        };
+        let to = TargetDisk { name, place, size_bytes };
+        let takes_place_of = from.clone();
+        self.disks.push(Disk { disk: to.clone(), takes_place_of, wipe: wanted.wipe });
+        Ok(Mapped { from: captured.key.clone(), to, sector_bytes })
+    }
+
+    /// The steps of a component that consists of actions.
+    pub fn steps(
+        &self,
+        component_context: &ComponentContext<'_>,
+        stage: Stage,
+        others: &[Step],
+    ) -> Result<Vec<Step>, PlanError> {
+        let own: Vec<&Action> = self.actions.iter().filter(|action| action.stage == stage).collect();
+        let of_component = |id: &str| {
+            others.iter().find(|step| matches!(&step.work, Work::Action(action) if action.id == id))
+        };
+        let mut steps = Vec::new();
+        for action in &own {
+            let mut needs: BTreeSet<String> = component_context.after.iter().cloned().collect();
+            for id in &action.needs {
+                if own.iter().any(|other| other.id == *id) {
+                    needs.insert(format!("{}/{id}", component_context.name));
+                } else if let Some(step) = of_component(id) {
+                    needs.insert(step.id.clone());
+                } else {
+                    let lacking = self.actions.iter().find(|other| other.id == *id);
+                    let kind = lacking.map_or("another", |action| word_of(action.stage));
+                    return Err(component_context.fault(format!(
+                        "{:?} needs {id:?}; add a component of kind {kind}, and name it in `needs`",
+                        action.title
+                    )));
+                }
+            }
+            steps.push(component_context.action((*action).clone(), needs.into_iter().collect()));
+        }
+        // A running machine may already have everything.
+        if steps.is_empty() && component_context.file.target.kind != TargetKind::RunningSystem {
+            return Err(component_context.fault(match &self.state {
+                None => NO_STATE.to_owned(),
+                Some(_) => {
+                    format!("this target needs nothing of kind {}", component_context.component.kind)
+                }
+            }));
+        }
+        Ok(steps)
+    }
+
+    /// Makes each step that runs a program of the rebuilt machine wait for /dev and /proc there, unless those wait for it.
+    pub fn bind_first(&self, steps: &mut [Step]) {
+        let is_bind =
+            |step: &&Step| matches!(&step.work, Work::Action(action) if self.binds.contains(&action.id));
+        let binds: Vec<String> = steps.iter().filter(is_bind).map(|step| step.id.clone()).collect();
+        let (mut earlier, mut open) = (BTreeSet::new(), binds.clone());
+        while let Some(id) = open.pop() {
+            let step = steps.iter().find(|step| step.id == id).filter(|_| !earlier.contains(&id));
+            open.extend(step.iter().flat_map(|step| step.needs.iter().chain(&step.after)).cloned());
+            earlier.insert(id);
+        }
+        for step in steps.iter_mut().filter(|step| !earlier.contains(&step.id)) {
+            if let Work::Action(action) = &mut step.work
+                && action.commands_mut().any(|command| command.chroot.is_some())
+            {
+                let new: Vec<String> = binds.iter().filter(|id| !step.needs.contains(id)).cloned().collect();
+                step.needs.extend(new);
+            }
+        }
+    }
+
+    /// The steps that pull the images of captured containers, each by its digest.
+    pub fn containers(&self, component_context: &ComponentContext<'_>) -> Result<Vec<Step>, PlanError> {
+        let Some(state) = &self.state else {
+            return Err(
+                component_context.fault("the snapshot has no system state, so its containers are unknown")
+            );
+        };
+        let all = state.containers.engines.iter().flat_map(|engine| &engine.containers);
+        expect_known(component_context.name, component_context.component, |name| {
+            all.clone().any(|one| one.name == name)
+        })?;
+        let mut steps = Vec::new();
+        for engine in &state.containers.engines {
+            steps.extend(images(component_context, engine));
+        }
+        if steps.is_empty() {
+            Err(component_context.fault("no captured container is selected"))
+        } else {
+            Ok(steps)
+        }
+    }
+}
+
+/// Applies `only` and `exclude` to the packages, accounts and units that are about to be compared.
+fn select(file: &PlanFile, captured: &mut SystemState, here: &mut SystemState) -> Result<(), PlanError> {
+    for (title, component) in file.component.iter().filter(|(_, one)| is_converged(one)) {
+        let Component { kind, only, exclude, .. } = component;
+        // All components of a kind share one list of actions.
+        if file
+            .component
+            .values()
+            .any(|one| one.kind == *kind && (one.only != *only || one.exclude != *exclude))
+        {
+            let why = format!("components of kind {kind} differ in `only` or `exclude`; merge them into one");
+            return Err(fault(title, why));
+        }
+        match kind.as_str() {
+            "packages" => {
+                let packages = &mut captured.packages.installed;
+                expect_known(title, component, |name| packages.iter().any(|one| one.name == name))?;
+                for list in [packages, &mut here.packages.installed] {
+                    list.retain(|one| component.selects(|name| name == one.name));
+                }
+            }
+            "services" => {
+                let units = &mut captured.services.units;
+                let means =
+                    |name: &str, unit: &str| name == unit || unit.strip_suffix(".service") == Some(name);
+                expect_known(title, component, |name| units.iter().any(|one| means(name, &one.name)))?;
+                units.retain(|one| component.selects(|name| means(name, &one.name)));
+            }
+            _ => select_accounts(title, component, &mut captured.accounts, &here.accounts)?,
+        }
+    }
+    Ok(())
+}
+
+/// Keeps the selected users and groups, and the groups of those users. A primary group cannot be excluded.
+fn select_accounts(
+    title: &str,
+    component: &Component,
+    captured: &mut Accounts,
+    here: &Accounts,
+) -> Result<(), PlanError> {
+    let Accounts { users, groups, .. } = captured;
+    expect_known(title, component, |name| {
+        users.iter().any(|one| one.name == name) || groups.iter().any(|one| one.name == name)
+    })?;
+    let is_selected = |account: &String| component.selects(|name| name == account);
+    users.retain(|user| is_selected(&user.name));
+    groups.retain(|group| {
+        is_selected(&group.name)
+            || users.iter().any(|user| user.gid == group.gid)
+            || (group.members.iter().any(is_selected) && !component.exclude.contains(&group.name))
+    });
+    for group in groups {
+        let existing = here.groups.iter().find(|one| one.name == group.name);
+        group
+            .members
+            .retain(|member| is_selected(member) || existing.is_some_and(|one| one.members.contains(member)));
+    }
+    Ok(())
+}
+
+/// Fails if `only` has a name that was not captured: a typo would otherwise restore nothing and succeed.
+fn expect_known(
+    title: &str,
+    component: &Component,
+    is_known: impl Fn(&str) -> bool,
+) -> Result<(), PlanError> {
+    match component.only.iter().find(|name| !is_known(name)) {
+        Some(name) => Err(fault(title, format!("`only` names {name:?}, which is not in the snapshot"))),
+        None => Ok(()),
+    }
+}
+
+fn is_converged(component: &Component) -> bool {
+    matches!(component.kind.as_str(), "packages" | "users" | "services")
+}
+
+fn is_bare(component: &Component) -> bool {
+    matches!(component.kind.as_str(), "disks" | "file-systems" | "boot")
+}
+
+/// Fails if this kernel cannot mount a planned file system: better now than after the disk is overwritten.
+fn expect_drivers(actions: &[Action]) -> Result<(), PlanError> {
+    for action in actions {
+        let Operation::Run { commands } = &action.operation else { continue };
+        let made = commands.iter().filter_map(|command| command.argv.first()?.strip_prefix("mkfs."));
+        if let Some(kind) = made.into_iter().find(|kind| !can_mount(kind)) {
+            let why = format!(
+                "{}: the kernel that is running cannot mount {kind}; boot a rescue system that can",
+                action.title
+            );
+            return Err(fault("file-systems", why));
+        }
+    }
+    Ok(())
+}
+
+/// The kind of component for the actions of a stage.
+fn word_of(stage: Stage) -> &'static str {
+    match stage {
+        Stage::Disks => "disks",
+        Stage::FileSystems => "file-systems",
+        Stage::Packages => "packages",
+        Stage::Users => "users",
+        Stage::Files => "files",
+        Stage::Boot => "boot",
+        Stage::Services => "services",
+        Stage::Databases => "databases",
+        Stage::Custom => "command",
+    }
+}
+
+fn images(component_context: &ComponentContext<'_>, engine: &Engine) -> Vec<Step> {
+    let component = component_context.component;
+    let program = component.method.clone().unwrap_or_else(|| engine.name.clone());
+    let mut seen = BTreeSet::new();
+    let mut steps = Vec::new();
+    for container in
+        engine.containers.iter().filter(|container| component.selects(|name| name == container.name))
+    {
+        let image = engine.images.iter().find(|image| image.id == container.image_id);
+        // The digest always means the same image; a tag may have moved.
+        let reference = image.and_then(|image| image.digests.first()).unwrap_or(&container.image).clone();
+        if !seen.insert(reference.clone()) {
+            continue;
+        }
+        let pull = vec![CommandLine::new([program.as_str(), "pull", &reference])];
+        let title = format!("fetch the image of {}", container.name);
+        let action = Action::new(format!("image:{reference}"), title, Stage::Custom, pull);
+        steps.push(component_context.action(action, component_context.after.clone()));
+    }
+    steps
+}
+
+fn options(file: &PlanFile, protected: &[DiskIdentity]) -> Options {
+    let target = &file.target;
+    let is_uefi = Path::new("/sys/firmware/efi").exists();
+    Options {
+        room: match target.room.as_deref() {
+            Some("keep") => Room::Keep,
+            Some("fit") => Room::Fit,
+            _ => Room::Grow,
+        },
+        firmware: if is_uefi { Firmware::Uefi } else { Firmware::Bios },
+        is_same_hardware: target.same_hardware,
+        identity: Identity {
+            new_machine_id: target.new_machine_id,
+            new_ssh_host_keys: target.new_ssh_host_keys,
+            host_name: target.host_name.clone(),
+        },
+        interfaces: file
+            .interface
+            .iter()
+            .map(|one| InterfaceHere { name: one.name.clone(), mac: one.mac.clone() })
+            .collect(),
+        protected: protected.to_vec(),
+        ..Options::default()
+    }
+}
+
+/// The disks that the plan protects. Connected disks are resolved to their full identity.
+pub fn protect(file: &PlanFile) -> Result<Vec<DiskIdentity>, PlanError> {
+    // Most plans need no disks, and must work where /sys is not mounted, as in a chroot.
+    let here = if file.protect.is_empty() { Vec::new() } else { disk::disks().map_err(PlanError::Look)? };
+    let mut protected = Vec::new();
+    for name in &file.protect {
+        let DiskName::Device(identity) = name else {
+            return Err(fault("protect", "an image cannot be protected; name the disk that it is on"));
+        };
+        let same = here.iter().find(|disk| disks::is_same(identity, disk)).map(disks::identity_of);
+        // A serial number identifies the disk wherever it is connected, so drop the path.
+        let same = same.filter(|own| !own.is_anonymous()).map(|own| DiskIdentity { path: None, ..own });
+        protected.push(same.unwrap_or_else(|| identity.clone()));
+    }
+    Ok(protected)
+}
+
+/// The snapshot of the machine to rebuild, taken from the first component that needs system state.
+pub fn snapshot_of_machine<'s>(
+    file: &PlanFile,
+    snapshots: &'s BTreeMap<String, Snapshot>,
+    spec_of: impl Fn(&Component) -> String,
+) -> Option<&'s Snapshot> {
+    let needing = file
+        .component
+        .values()
+        .find(|component| stage_of(&component.kind).is_some() || component.kind == "containers");
+    snapshots.get(&spec_of(needing?))
+}

@@ -1,0 +1,230 @@
+//! Turns a component into the steps that restore and check it.
+
+use std::time::Duration;
+
+use database::throwaway::Throwaway;
+use engine::restore::options::literal_pattern;
+use engine::sys::exact_path::{ExactPath, bytes_of, path_of};
+use machine::action::{Action, Check, CommandLine, Stage, Stdin};
+use machine::rebuild::bare_metal::NEVER_RESTORED;
+
+use crate::plan::artefact::{Files, Step, Work};
+use crate::plan::build::component::ComponentContext;
+use crate::plan::build::{graph, sql};
+use crate::plan::error::PlanError;
+use crate::plan::file::model::{OnFailure, TargetKind, VerifyFile, Words};
+use crate::plan::files::shortened;
+use crate::plan::probe::{Compared, Probe, Verify};
+
+const RETRIES: u32 = 3;
+const RETRY_DELAY: Duration = Duration::from_secs(5);
+/// The snapshot directory for attachments, which are not part of the machine's file system.
+const ATTACHMENTS: &str = "/.lifeboat";
+
+impl ComponentContext<'_> {
+    pub fn step(&self, what: &str, title: String, work: Work, needs: Vec<String>) -> Step {
+        let (file, component) = (self.file, self.component);
+        let on_failure = component.on_failure.or(file.on_failure).unwrap_or_default();
+        let retries = component.retries.or(file.retries).unwrap_or(RETRIES);
+        let delay = component.retry_delay.or(file.retry_delay).unwrap_or(RETRY_DELAY);
+        Step {
+            id: format!("{}/{what}", self.name),
+            component: self.name.to_owned(),
+            title,
+            snapshot: self.snapshot,
+            work,
+            reads: None,
+            needs,
+            after: Vec::new(),
+            on_failure,
+            retries: if on_failure == OnFailure::Retry { retries } else { 0 },
+            retry_delay_seconds: delay.as_secs(),
+        }
+    }
+
+    pub fn action(&self, action: Action, needs: Vec<String>) -> Step {
+        let (id, title) = (action.id.clone(), action.title.clone());
+        self.step(&id, title, Work::Action(Box::new(action)), needs)
+    }
+
+    /// The step that restores files; its size is added later.
+    pub fn files(&self) -> Step {
+        let component = self.component;
+        let whole = component.paths.iter().any(|path| bytes_of(path).iter().all(|byte| *byte == b'/'));
+        let paths = if whole { Vec::new() } else { component.paths.clone() };
+        let mut exclude = component.exclude.clone();
+        if component.from.is_none() && !component.paths.iter().any(|path| path.starts_with(ATTACHMENTS)) {
+            exclude.push(literal_pattern(ATTACHMENTS));
+        }
+        if whole {
+            let made_by_the_kernel = NEVER_RESTORED.iter().filter(|pattern| **pattern != ATTACHMENTS);
+            exclude.extend(made_by_the_kernel.map(|pattern| (*pattern).to_owned()));
+        }
+        let from = component.from.clone();
+        let title = match &from {
+            Some(from) => format!("restore {from}"),
+            None => format!("restore {}", shortened(&component.paths)),
+        };
+        let files = Files {
+            from,
+            to: component.to.clone().unwrap_or_else(|| "/".into()),
+            paths,
+            exclude,
+            overwrite: component.overwrite.clone().unwrap_or_else(|| "if-changed".into()),
+            delete: component.delete,
+            owners: component.owners.clone().unwrap_or_else(|| "by-name".into()),
+            untrusted: component.untrusted,
+            allow_devices: component.allow_devices,
+            allow_setuid: component.allow_setuid,
+            read_back: component.read_back,
+            sample: component.sample,
+            ..Files::default()
+        };
+        self.step("restore", title, Work::Files(Box::new(files)), self.after.clone())
+    }
+
+    pub fn command(&self) -> Result<Step, PlanError> {
+        let component = self.component;
+        let words = component.run.as_ref().ok_or_else(|| self.fault("it has no `run`"))?;
+        let mut command = self.line(words, component.inside);
+        command.env = component.environment.clone();
+        command.user = component.user.clone();
+        if let Some(path) = &component.input {
+            command.stdin = Stdin::Entry(path.clone());
+        }
+        if let Some(name) = &component.secret {
+            command.stdin = Stdin::Secret(name.clone());
+        }
+        let check = component.check.as_ref().map(|words| {
+            let line =
+                CommandLine { env: component.environment.clone(), ..self.line(words, component.inside) };
+            Check::Succeeds(CommandLine { user: component.user.clone(), ..line })
+        });
+        let title = format!("run {}", words.0.join(" "));
+        let action = Action {
+            check,
+            // With a check, the command can be repeated safely.
+            repeatable: component.repeat || component.check.is_some() || component.volatile,
+            volatile: component.volatile,
+            ..Action::new(self.name, &title, Stage::Custom, vec![command])
+        };
+        Ok(self.step("run", title, Work::Action(Box::new(action)), self.after.clone()))
+    }
+
+    /// The verification steps, which run after this component's `steps`. `servers` lists the temporary
+    /// servers that the run starts.
+    pub fn verifications(&self, steps: &[Step], servers: &[Throwaway]) -> Result<Vec<Step>, PlanError> {
+        let ends = graph::ends_of(steps, self.name);
+        let after = if ends.is_empty() { self.after.clone() } else { ends };
+        let mut made: Vec<Step> = Vec::new();
+        for (number, verify) in self.component.verify.iter().enumerate() {
+            let probe = self.probe(verify, servers)?;
+            let within_seconds = verify.within.unwrap_or_default().as_secs();
+            let before = self.component.verify[..number].iter().filter(|other| other.kind == verify.kind);
+            let what = match before.count() {
+                0 => format!("verify-{}", verify.kind),
+                count => format!("verify-{}-{}", verify.kind, count + 1),
+            };
+            let title = format!("verify {}", describe(&probe));
+            let work = Work::Verify(Box::new(Verify { probe, within_seconds }));
+            made.push(self.step(&what, title, work, after.clone()));
+        }
+        Ok(made)
+    }
+
+    fn probe(&self, verify: &VerifyFile, servers: &[Throwaway]) -> Result<Probe, PlanError> {
+        let need = |value: &Option<String>, key: &str| {
+            value.clone().ok_or_else(|| self.fault(format!("a verification lacks the key `{key}`")))
+        };
+        Ok(match verify.kind.as_str() {
+            "sql" => sql::probe(self, verify, servers)?,
+            "http" => Probe::Http {
+                url: need(&verify.url, "url")?,
+                status: verify.status,
+                contains: verify.contains.clone(),
+            },
+            "file" => Probe::File {
+                path: need(&verify.path, "path")?,
+                contains: verify.contains.clone(),
+                min_bytes: verify.min_size,
+            },
+            "checksum" => self.checksum(verify)?,
+            "port" => Probe::Port {
+                host: verify.host.clone().unwrap_or_else(|| "127.0.0.1".into()),
+                port: verify.port.ok_or_else(|| self.fault("a verification lacks the key `port`"))?,
+            },
+            "unit" => self.unit(&need(&verify.unit, "unit")?),
+            _ => {
+                let words =
+                    verify.run.as_ref().ok_or_else(|| self.fault("a verification lacks the key `run`"))?;
+                Probe::Command {
+                    command: self.line(words, verify.inside),
+                    expect: verify.expect.clone(),
+                    contains: verify.contains.clone(),
+                }
+            }
+        })
+    }
+
+    /// Checks that `unit` is active or, if the restored system is not running, that it is enabled.
+    fn unit(&self, unit: &str) -> Probe {
+        let words = match self.file.target.kind {
+            TargetKind::RunningSystem if self.root == "/" => {
+                vec!["systemctl", "is-active", "--quiet", "--", unit]
+            }
+            _ => vec!["systemctl", "--root", self.root, "is-enabled", "--quiet", "--", unit],
+        };
+        let words = Words(words.into_iter().map(str::to_owned).collect());
+        Probe::Command { command: self.line(&words, false), expect: None, contains: None }
+    }
+
+    fn checksum(&self, verify: &VerifyFile) -> Result<Probe, PlanError> {
+        let component = self.component;
+        let to = ExactPath(component.to.as_deref().unwrap_or("/").into());
+        let all: Vec<Compared> = match &component.from {
+            Some(from) => vec![Compared { from: from.clone(), to }],
+            None => component
+                .paths
+                .iter()
+                .map(|path| Compared { from: path.clone(), to: join(&to, bytes_of(path)) })
+                .collect(),
+        };
+        let paths = match (&verify.path, component.kind.as_str()) {
+            (None, "files") => all,
+            (None, _) => {
+                return Err(self.fault("a checksum here needs the key `path`"));
+            }
+            // `path` is relative to the target root, so map it back to its location in the snapshot.
+            (Some(path), _) => {
+                let path = ExactPath(path.into());
+                let within = all.iter().find_map(|one| {
+                    let rest = path.strip_prefix(&*one.to).ok()?;
+                    Some(Compared { from: join(&one.from, bytes_of(rest)), to: path.clone() })
+                });
+                vec![within.unwrap_or_else(|| Compared { from: path.clone(), to: path.clone() })]
+            }
+        };
+        Ok(Probe::Checksum { paths, exclude: component.exclude.clone() })
+    }
+}
+
+/// `rest` below `base`, with one slash between them.
+fn join(base: &ExactPath, rest: &[u8]) -> ExactPath {
+    let base = bytes_of(base);
+    let end = base.iter().rposition(|byte| *byte != b'/').map_or(0, |last| last + 1);
+    let start = rest.iter().position(|byte| *byte != b'/').unwrap_or(rest.len());
+    ExactPath(path_of([&base[..end], b"/", &rest[start..]].concat()))
+}
+
+fn describe(probe: &Probe) -> String {
+    match probe {
+        Probe::Command { command, .. } => command.display(),
+        Probe::Http { url, .. } => url.clone(),
+        Probe::File { path, .. } => format!("the file {path}"),
+        Probe::Checksum { paths, .. } => {
+            let paths: Vec<ExactPath> = paths.iter().map(|path| path.to.clone()).collect();
+            format!("the contents of {}", shortened(&paths))
+        }
+        Probe::Port { host, port } => format!("port {port} of {host}"),
+    }
+}

@@ -1,0 +1,105 @@
+//! Lists the changes that a plan makes to a live machine, for the user to confirm.
+//!
+//! Disks are confirmed separately (`apply::disks`), and a sandbox needs no confirmation. Neither does
+//! restoring files to a directory where nothing is replaced or deleted, unless that is the running system.
+
+use std::collections::BTreeMap;
+
+use engine::text::format::{count, counted, size};
+use machine::action::Stage;
+
+use crate::plan::artefact::{Plan, RootFound, Step, Work};
+use crate::plan::file::model::TargetKind;
+
+/// Maximum overwritten files named in the confirmation.
+const NAMED_MAX: usize = 10;
+/// Maximum deleted files named for each step.
+const DELETED_MAX: usize = 3;
+
+/// The changes, one per line; empty if no confirmation is needed.
+pub fn changes(plan: &Plan) -> Vec<String> {
+    let content = &plan.content;
+    let has_actions = content.steps.iter().any(|step| matches!(step.work, Work::Action(_)));
+    let loses =
+        |step: &Step| step.amount().replaced > 0 || matches!(&step.work, Work::Files(files) if files.delete);
+    let is_filled = content.expects.root == RootFound::Filled
+        && (content.target.root == "/" || content.steps.iter().any(loses));
+    if content.target.kind != TargetKind::RunningSystem || !(is_filled || has_actions) {
+        return Vec::new();
+    }
+    let (mut bytes, mut entries, mut deletes) = (0, 0, false);
+    let mut others: BTreeMap<&'static str, Vec<&str>> = BTreeMap::new();
+    for step in &content.steps {
+        match &step.work {
+            Work::Files(files) => {
+                bytes += files.amount.bytes;
+                entries += files.amount.entries;
+                deletes |= files.delete;
+            }
+            Work::Action(action) => others.entry(word(action.stage)).or_default().push(&step.title),
+            Work::Verify(_) => {}
+        }
+    }
+    let mut lines = Vec::new();
+    if entries > 0 {
+        let root = &content.target.root;
+        let restored = counted(entries, "entry", "entries");
+        lines.push(format!("{restored} ({}) restored below {root}", size(bytes)));
+    }
+    lines.push(match overwritten(plan) {
+        Some(files) => format!("OVERWRITES {files}"),
+        None => "overwrites no file".into(),
+    });
+    lines.extend(deletes.then(|| "files that the snapshot does not have are removed".to_owned()));
+    lines.extend(deletions(plan));
+    lines.extend(others.into_iter().map(|(what, titles)| match titles.as_slice() {
+        [title] => format!("{what}: {title}"),
+        [first, rest @ ..] => {
+            format!("{what}: {first}, and {} more", counted(rest.len() as u64, "step", "steps"))
+        }
+        [] => what.to_owned(),
+    }));
+    lines
+}
+
+/// Names the files that differ and are overwritten, or the first few of them; `None` if there are none.
+pub fn overwritten(plan: &Plan) -> Option<String> {
+    let steps = &plan.content.steps;
+    let all: u64 = steps.iter().map(|step| step.amount().replaced).sum();
+    let named: Vec<String> = steps.iter().flat_map(Step::overwritten).map(|path| path.to_string()).collect();
+    let shown = &named[..named.len().min(NAMED_MAX)];
+    match all - shown.len() as u64 {
+        _ if all == 0 => None,
+        0 => Some(shown.join(", ")),
+        more => Some(format!(
+            "{}, and {} more (`lifeboat plan show {} --whole`)",
+            shown.join(", "),
+            count(more),
+            plan.short()
+        )),
+    }
+}
+
+/// A line for each step that deletes something, so that a database's many files do not hide a folder's few.
+pub fn deletions(plan: &Plan) -> impl Iterator<Item = String> {
+    plan.content.steps.iter().filter_map(|step| {
+        let Work::Files(files) = &step.work else { return None };
+        let mut named: Vec<String> =
+            files.deleted.iter().take(DELETED_MAX).map(ToString::to_string).collect();
+        if files.deleted.len() > DELETED_MAX {
+            named.push(format!("and more (`lifeboat plan show {} --whole`)", plan.short()));
+        }
+        (!named.is_empty()).then(|| format!("DELETES {}", named.join(", ")))
+    })
+}
+
+fn word(stage: Stage) -> &'static str {
+    match stage {
+        Stage::Users => "accounts",
+        Stage::Packages => "packages",
+        Stage::Services => "services",
+        Stage::Databases => "databases",
+        Stage::Disks | Stage::FileSystems | Stage::Files | Stage::Boot => "system",
+        Stage::Custom => "commands",
+    }
+}

@@ -1,0 +1,547 @@
+//! Decides whether a disk may be overwritten. If in doubt, the answer is no.
+//!
+//! A disk is checked immediately before each step that overwrites a part of it. It must be the only disk with
+//! the plan's identity; it must not be protected by the plan, or contain the running system, the repository
+//! or lifeboat's own files; it must be writable, large enough and not in use in any namespace; and, unless
+//! the plan says `wipe`, it must be empty. If any of this cannot be determined, the disk is not overwritten.
+
+use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use engine::sys::child::Ending;
+use engine::sys::command::{Input, Invocation};
+use engine::sys::disk::{self, Disk, Use};
+use engine::sys::process;
+use machine::action::{DiskIdentity, Place, SCRATCH, same_number};
+use machine::programs::PATH;
+use serde::{Deserialize, Serialize};
+
+use crate::plan::artefact::{Content, Disk as Target};
+use crate::plan::error::PlanError;
+
+/// Timeout for probing a disk for signatures.
+const PROBE_LIMIT: Duration = Duration::from_secs(60);
+/// The exit status of `blkid -p` if it finds nothing.
+const NOTHING_FOUND: Ending = Ending::Exited(2);
+
+/// The identity of a disk at the moment this run started to overwrite it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BegunDisk {
+    /// The disk's identity; empty for an image.
+    pub identity: DiskIdentity,
+    /// The boot id at the time. A disk without a serial number cannot be recognised after a reboot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boot: Option<String>,
+}
+
+/// A disk, or an image, that is about to be overwritten.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Candidate {
+    /// The name by which actions refer to the disk.
+    pub name: String,
+    pub device: String,
+    /// The disk's identifying attributes; empty for an image.
+    pub identity: DiskIdentity,
+    pub size_bytes: u64,
+    /// Descriptions of the data found on the disk; empty if it is blank.
+    pub holds: Vec<String>,
+    pub is_image: bool,
+}
+
+impl Candidate {
+    pub fn describe(&self) -> String {
+        if self.is_image {
+            format!("the image {}", self.device)
+        } else {
+            format!("{} ({})", self.device, self.identity)
+        }
+    }
+
+    /// Whether `typed` names exactly this disk, by device node, kernel name, serial number or WWN.
+    pub fn is_named(&self, typed: &str) -> bool {
+        let typed = typed.trim();
+        let same = |own: &Option<String>, word: &str| {
+            own.as_ref().is_some_and(|own| same_number(own, typed.strip_prefix(word).unwrap_or(typed)))
+        };
+        !typed.is_empty()
+            && (typed == self.device
+                || typed.strip_prefix("path:").or(typed.strip_prefix("image:")) == Some(&self.device)
+                || !self.is_image && Some(typed) == self.device.strip_prefix("/dev/")
+                || same(&self.identity.serial, "serial:")
+                || same(&self.identity.wwn, "wwn:"))
+    }
+}
+
+pub fn identity_of(disk: &Disk) -> DiskIdentity {
+    DiskIdentity {
+        wwn: disk.wwn.clone(),
+        serial: disk.serial.clone(),
+        model: disk.model.clone(),
+        path: Some(disk.path.clone()),
+    }
+}
+
+/// Whether `wanted` identifies `disk`. A path may be any symlink to the device node.
+pub fn is_same(wanted: &DiskIdentity, disk: &Disk) -> bool {
+    let node =
+        |path: &String| std::fs::canonicalize(path).map_or(path.clone(), |node| node.display().to_string());
+    DiskIdentity { path: wanted.path.as_ref().map(node), ..wanted.clone() }.names(&identity_of(disk))
+}
+
+pub fn find(wanted: &DiskIdentity) -> Result<Disk, PlanError> {
+    pick(wanted, &disk::disks().map_err(PlanError::Look)?)
+}
+
+/// Finds the disk with this identity, and checks that it is the one this run started to overwrite.
+pub fn find_begun(wanted: &DiskIdentity, begun: Option<&BegunDisk>) -> Result<Disk, PlanError> {
+    let disk = find(wanted)?;
+    if let Some(begun) = begun {
+        let own = identity_of(&disk);
+        is_still(wanted, begun, &own, process::boot_id().as_deref())
+            .map_err(|why| PlanError::Refused { disk: own.to_string(), why })?;
+    }
+    Ok(disk)
+}
+
+/// Picks the disk in `all` with this identity. Fails unless exactly one matches.
+fn pick(wanted: &DiskIdentity, all: &[Disk]) -> Result<Disk, PlanError> {
+    let refused = |why: String| PlanError::Refused { disk: wanted.to_string(), why };
+    let matches: Vec<&Disk> = all.iter().filter(|disk| is_same(wanted, disk)).collect();
+    match matches.as_slice() {
+        [one] => Ok((*one).clone()),
+        [] => {
+            let there: Vec<String> = all.iter().map(|disk| identity_of(disk).to_string()).collect();
+            Err(refused(format!("no disk here has this identity; there are: {}", there.join("; "))))
+        }
+        several => {
+            let names: Vec<&str> = several.iter().map(|disk| disk.path.as_str()).collect();
+            Err(refused(format!(
+                "{} all have this identity, so it is unclear which is meant",
+                names.join(", ")
+            )))
+        }
+    }
+}
+
+/// Decides whether the target may be overwritten. `begun` is set if this run has already started to overwrite
+/// it, in which case its contents are the run's own. `is_ours` means that this run attached the image but has
+/// not written to it yet.
+pub fn examine(
+    content: &Content,
+    target: &Target,
+    holds: &[PathBuf],
+    begun: Option<&BegunDisk>,
+    is_ours: bool,
+) -> Result<Candidate, PlanError> {
+    match &target.disk.place {
+        Place::Image { path } => image(&content.target.root, target, path, holds, (begun.is_some(), is_ours)),
+        Place::Device(identity) => device(content, target, identity, holds, begun),
+    }
+}
+
+/// Rejects a target that must not be overwritten even with confirmation: a disk that contains the running
+/// system or a path in `holds`, a disk in use outside `root`, or an image inside `holds`. Used when a plan is
+/// built or shown; `examine` checks again before anything is written.
+pub fn expect_unused(place: &Place, root: &str, holds: &[PathBuf]) -> Result<(), PlanError> {
+    let identity = match place {
+        Place::Image { path } => return expect_outside(path, holds),
+        Place::Device(identity) => identity,
+    };
+    // A plan may be read on a machine other than its target.
+    let Ok(disk) = find(identity) else { return Ok(()) };
+    let users: Vec<Use> = disk.users().into_iter().filter(|user| is_foreign_use(user, root)).collect();
+    let why = match holder_of(&disk.name, holds) {
+        Some(holder) => format!("it holds {holder}"),
+        None if users.is_empty() => return Ok(()),
+        None => format!("{}; if this is the right disk, unmount or stop it first", Use::list(&users)),
+    };
+    Err(PlanError::Refused { disk: identity_of(&disk).to_string(), why })
+}
+
+/// Rejects an image path inside the repository or lifeboat's own directories.
+fn expect_outside(path: &str, holds: &[PathBuf]) -> Result<(), PlanError> {
+    if !holds.iter().any(|held| Path::new(path).starts_with(held)) {
+        return Ok(());
+    }
+    let why = "it is in a directory of the repository or of lifeboat's own state".to_owned();
+    Err(PlanError::Refused { disk: format!("the image {path}"), why })
+}
+
+/// Checks that this is still the disk in `begun`, given its current identity `own` and boot id `boot`.
+fn is_still(
+    wanted: &DiskIdentity,
+    begun: &BegunDisk,
+    own: &DiskIdentity,
+    boot: Option<&str>,
+) -> Result<(), String> {
+    let start_over = "check which disk it is, then start over with --restart";
+    let is_path_alone = wanted.is_anonymous();
+    if is_path_alone && (boot.is_none() || begun.boot.as_deref() != boot) {
+        return Err(format!(
+            "it has no serial number, and the machine was restarted since the run began, so it may be \
+             another disk now; {start_over}"
+        ));
+    }
+    let was = &begun.identity;
+    if was.is_unchanged(own) && (!is_path_alone || was.path == own.path) {
+        Ok(())
+    } else {
+        Err(format!("it is not the disk that this run began to overwrite ({was}); {start_over}"))
+    }
+}
+
+/// Whether a use of a disk is not this run's own: a mount outside `root`, or swap. Arrays and volumes are not
+/// counted, because there is no way to tell who set them up.
+fn is_foreign_use(user: &Use, root: &str) -> bool {
+    match user {
+        Use::MountedAt(at) => !at.starts_with(root) && !at.to_string_lossy().starts_with(SCRATCH),
+        Use::Swap(_) => true,
+        Use::PartOf(_) => false,
+    }
+}
+
+/// Checks that the disk is still at `node`, which commands use. Reconnecting can change the node.
+pub fn is_at(candidate: &Candidate, node: &str) -> Result<(), PlanError> {
+    let refused = |why: String| PlanError::Refused { disk: candidate.describe(), why };
+    if !candidate.is_image {
+        return if candidate.device == node {
+            Ok(())
+        } else {
+            Err(refused(format!(
+                "{} was {node} and is {} now; apply the plan again",
+                candidate.name, candidate.device
+            )))
+        };
+    }
+    let all = disk::disks().map_err(PlanError::Look)?;
+    let image = Path::new(&candidate.device);
+    if all.iter().any(|disk| disk.path == node && disk.is_backed_by(image)) {
+        Ok(())
+    } else {
+        Err(refused(format!("it is no longer attached to {node}; apply the plan again")))
+    }
+}
+
+fn device(
+    content: &Content,
+    target: &Target,
+    identity: &DiskIdentity,
+    holds: &[PathBuf],
+    begun: Option<&BegunDisk>,
+) -> Result<Candidate, PlanError> {
+    let disk = find_begun(identity, begun)?;
+    let own = identity_of(&disk);
+    let refuse = |why: String| PlanError::Refused { disk: own.to_string(), why };
+    if let Some(protected) = content.target.protect.iter().find(|protected| is_same(protected, &disk)) {
+        return Err(refuse(format!("the plan protects it ({protected})")));
+    }
+    if let Some(holder) = holder_of(&disk.name, holds) {
+        return Err(refuse(format!("it holds {holder}")));
+    }
+    if disk.is_read_only {
+        return Err(refuse("it is read-only".into()));
+    }
+    if disk.size_bytes < target.disk.size_bytes {
+        return Err(refuse(format!(
+            "it has {} bytes, and had {} when the plan was built",
+            disk.size_bytes, target.disk.size_bytes
+        )));
+    }
+    // This run's own mounts and open devices do not count as use by others.
+    let mut users = disk.users();
+    if begun.is_some() {
+        users.retain(|user| is_foreign_use(user, &content.target.root));
+    }
+    if !users.is_empty() || begun.is_none() && !disk.is_free().map_err(PlanError::Look)? {
+        let users = if users.is_empty() { "it is in use".to_owned() } else { Use::list(&users) };
+        return Err(refuse(format!("{users}; if this is the right disk, unmount or stop it first")));
+    }
+    let found = if begun.is_some() { Vec::new() } else { signatures(&disk)? };
+    if !target.wipe && !found.is_empty() {
+        return Err(refuse(format!(
+            "it holds {}; to overwrite that, set `wipe = true` for this disk in the plan file",
+            found.join(", ")
+        )));
+    }
+    Ok(Candidate {
+        name: target.disk.name.clone(),
+        device: disk.path.clone(),
+        size_bytes: disk.size_bytes,
+        identity: own,
+        holds: found,
+        is_image: false,
+    })
+}
+
+fn image(
+    root: &str,
+    target: &Target,
+    path: &str,
+    holds: &[PathBuf],
+    (is_begun, is_ours): (bool, bool),
+) -> Result<Candidate, PlanError> {
+    let refuse = |why: String| PlanError::Refused { disk: format!("the image {path}"), why };
+    let length = disk::image_length(Path::new(path)).map_err(PlanError::Look)?;
+    expect_outside(path, holds)?;
+    let all = disk::disks().map_err(PlanError::Look)?;
+    let attached: Vec<&Disk> = all.iter().filter(|disk| disk.is_backed_by(Path::new(path))).collect();
+    let nodes: Vec<&str> = attached.iter().map(|disk| disk.path.as_str()).collect();
+    if !attached.is_empty() && !is_begun && !is_ours {
+        return Err(refuse(format!("it is attached to {} already", nodes.join(", "))));
+    }
+    // As with a real disk, somebody may have mounted the image since, through any loop device.
+    let mut users: Vec<Use> = attached.iter().flat_map(|disk| disk.users()).collect();
+    users.retain(|user| is_foreign_use(user, root));
+    if !users.is_empty() {
+        return Err(refuse(format!("{}: unmount or stop it first", Use::list(&users))));
+    }
+    if nodes.len() > 1 {
+        let nodes = nodes.join(" and ");
+        return Err(refuse(format!(
+            "it is attached to {nodes}; detach all but one (losetup --detach) first"
+        )));
+    }
+    // If the run was interrupted right after it created the image, the image is still empty.
+    let is_own = is_begun || is_ours && is_all_hole(Path::new(path));
+    let holds = if length.unwrap_or(0) > 0 && !is_own { vec!["an existing file".into()] } else { Vec::new() };
+    if !target.wipe && !holds.is_empty() {
+        return Err(refuse(
+            "it exists already; remove it, or set `wipe = true` for this disk in the plan file".into(),
+        ));
+    }
+    Ok(Candidate {
+        name: target.disk.name.clone(),
+        device: path.to_owned(),
+        identity: DiskIdentity::default(),
+        size_bytes: target.disk.size_bytes,
+        holds,
+        is_image: true,
+    })
+}
+
+/// Whether nothing was ever written to the file.
+fn is_all_hole(file: &Path) -> bool {
+    std::fs::metadata(file).is_ok_and(|metadata| metadata.blocks() == 0)
+}
+
+/// Describes any vital data on disk `name`: the running system, or the first match in `holds`.
+fn holder_of(name: &str, holds: &[PathBuf]) -> Option<String> {
+    let system = ["/", "/boot", "/usr", "/var", "/home"].map(PathBuf::from);
+    let is_on = |path: &PathBuf| disk::disks_beneath(path).contains(name);
+    if system.iter().any(is_on) {
+        return Some("the running system".into());
+    }
+    holds.iter().find(|path| is_on(path)).map(|path| format!("{}, which lifeboat needs", path.display()))
+}
+
+/// Everything found on the disk and its partitions: partition tables, file systems, members of arrays.
+pub fn signatures(disk: &Disk) -> Result<Vec<String>, PlanError> {
+    let mut found: BTreeSet<String> = BTreeSet::new();
+    found.extend(disk.partitions.iter().map(|name| format!("the partition {name}")));
+    let words = ["-p", "-o", "export", "--", disk.path.as_str()];
+    // Set `PATH`, because cron's default does not include blkid's directory.
+    let probe = Invocation::new("blkid", words).variable("PATH", PATH).within(PROBE_LIMIT);
+    let probe = probe.run(Input::Nothing, None).map_err(PlanError::Look)?;
+    if probe.cut.is_none() && probe.ending == NOTHING_FOUND && probe.stdout.trim_ascii().is_empty() {
+        return Ok(found.into_iter().collect());
+    }
+    if !probe.is_success() {
+        // An ambiguous or failed probe also counts as not empty.
+        found.insert(format!("something unknown (blkid {})", probe.describe()));
+    }
+    for line in probe.text().lines() {
+        match line.split_once('=') {
+            Some(("PTTYPE", kind)) => found.insert(format!("a {kind} partition table")),
+            Some(("TYPE", kind)) => found.insert(format!("{kind} data")),
+            _ => false,
+        };
+    }
+    Ok(found.into_iter().collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn candidate() -> Candidate {
+        Candidate {
+            name: "disk0".into(),
+            device: "/dev/sdb".into(),
+            identity: DiskIdentity {
+                wwn: Some("naa.5002538E40A1B2C3".into()),
+                serial: Some("S3Z9 ".into()),
+                ..DiskIdentity::default()
+            },
+            size_bytes: 1,
+            holds: Vec::new(),
+            is_image: false,
+        }
+    }
+
+    #[test]
+    fn a_disk_is_confirmed_by_its_own_names_alone() {
+        for typed in ["/dev/sdb", "sdb", "S3Z9", "serial:s3z9", "wwn:0x5002538e40a1b2c3", "path:/dev/sdb"] {
+            assert!(candidate().is_named(typed), "{typed}");
+        }
+        for typed in ["", " ", "yes", "/dev/sda", "sd", "disk0", "serial:", "serial:S3Z", "wwn:S3Z9x"] {
+            assert!(!candidate().is_named(typed), "{typed}");
+        }
+    }
+
+    #[test]
+    fn a_disk_that_was_begun_is_the_same_one_in_the_same_boot_unless_a_number_tells_it() {
+        let identity = |serial: Option<&str>, path: &str, model: &str| DiskIdentity {
+            serial: serial.map(Into::into),
+            path: Some(path.into()),
+            model: Some(model.into()),
+            ..DiskIdentity::default()
+        };
+        let begun = |identity| BegunDisk { identity, boot: Some("b1".into()) };
+        let (known, plain) = (identity(Some("S1"), "/dev/sdb", "M"), identity(None, "/dev/sdb", "M"));
+        let renamed = identity(Some("S1"), "/dev/sdc", "M");
+        assert_eq!(is_still(&known, &begun(known.clone()), &renamed, Some("b2")), Ok(()));
+        assert_eq!(is_still(&plain, &begun(plain.clone()), &plain, Some("b1")), Ok(()));
+        for boot in [Some("b2"), None] {
+            let why = is_still(&plain, &begun(plain.clone()), &plain, boot).unwrap_err();
+            assert!(why.contains("was restarted") && why.contains("--restart"), "{why}");
+        }
+        for other in [identity(None, "/dev/sdb", "N"), known.clone()] {
+            let why = is_still(&plain, &begun(plain.clone()), &other, Some("b1")).unwrap_err();
+            assert!(why.contains("not the disk that this run began to overwrite"), "{why}");
+        }
+    }
+
+    #[test]
+    #[ignore = "system"]
+    fn a_begun_disk_that_is_known_by_its_path_alone_is_not_found_after_a_restart() {
+        let Some(disk) = disk::disks().unwrap().into_iter().next() else {
+            testutils::skip::skip("there is no disk here");
+            return;
+        };
+        let wanted = DiskIdentity { path: Some(disk.path.clone()), ..DiskIdentity::default() };
+        let begun = |boot: Option<String>| BegunDisk { identity: identity_of(&disk), boot };
+        assert_eq!(find_begun(&wanted, None).unwrap().path, disk.path);
+        assert_eq!(find_begun(&wanted, Some(&begun(process::boot_id()))).unwrap().path, disk.path);
+        let refused = find_begun(&wanted, Some(&begun(Some("an earlier one".into())))).unwrap_err();
+        assert!(refused.to_string().contains("was restarted"), "{refused}");
+    }
+
+    #[test]
+    fn who_uses_a_disk_that_was_begun_is_none_of_ours_outside_of_the_target() {
+        for own in [
+            Use::MountedAt("/mnt/new".into()),
+            Use::MountedAt("/mnt/new/boot".into()),
+            Use::MountedAt("/run/lifeboat-b.x".into()),
+            Use::PartOf("md0".into()),
+        ] {
+            assert!(!is_foreign_use(&own, "/mnt/new"), "{own:?}");
+        }
+        for other in [
+            Use::MountedAt("/mnt/newer".into()),
+            Use::MountedAt("/home".into()),
+            Use::Swap("/dev/sdb2".into()),
+        ] {
+            assert!(is_foreign_use(&other, "/mnt/new"), "{other:?}");
+        }
+    }
+
+    #[test]
+    fn commands_that_name_another_node_than_the_disk_has_now_are_refused() {
+        assert!(is_at(&candidate(), "/dev/sdb").is_ok());
+        let error = is_at(&candidate(), "/dev/sdc").unwrap_err().to_string();
+        assert!(error.contains("disk0 was /dev/sdc and is /dev/sdb now"), "{error}");
+        let image = Candidate { device: "/nowhere/disk.img".into(), is_image: true, ..candidate() };
+        assert!(is_at(&image, "/dev/loop0").is_err());
+    }
+
+    #[test]
+    fn identities_are_compared_whatever_a_tool_puts_before_them() {
+        let disk = Disk {
+            name: "sdb".into(),
+            path: "/dev/sdb".into(),
+            size_bytes: 1,
+            sector_bytes: 512,
+            wwn: Some("0x5002".into()),
+            serial: Some("S1".into()),
+            model: None,
+            is_read_only: false,
+            backing_file: None,
+            partitions: Vec::new(),
+        };
+        let wanted = |wwn: Option<&str>, serial: Option<&str>, path: Option<&str>| DiskIdentity {
+            wwn: wwn.map(Into::into),
+            serial: serial.map(Into::into),
+            model: None,
+            path: path.map(Into::into),
+        };
+        assert!(is_same(&wanted(Some("naa.5002"), None, None), &disk));
+        assert!(is_same(&wanted(Some("0x5002"), Some(" s1"), Some("/dev/sda")), &disk));
+        assert!(!is_same(&wanted(Some("0x5002"), Some("S2"), Some("/dev/sdb")), &disk));
+        assert!(is_same(&wanted(None, None, Some("/dev/sdb")), &disk));
+        assert!(!is_same(&wanted(None, None, None), &disk));
+        let twin = Disk { name: "sdc".into(), path: "/dev/sdc".into(), ..disk.clone() };
+        let error = pick(&wanted(None, Some("S1"), None), &[disk.clone(), twin.clone()]).unwrap_err();
+        assert!(error.to_string().contains("/dev/sdb, /dev/sdc all have this identity"), "{error}");
+        let error = pick(&wanted(None, Some("S9"), None), &[disk.clone(), twin]).unwrap_err();
+        assert!(error.to_string().contains("no disk here has this identity"), "{error}");
+        // A number that the disk does not tell is none that agrees.
+        let silent = Disk { serial: None, ..disk };
+        assert!(!is_same(&wanted(None, Some("S1"), Some("/dev/sdb")), &silent));
+    }
+
+    /// Runs a command of which the failure is this machine's.
+    fn can(words: &[&str]) -> Option<String> {
+        let output = std::process::Command::new(words[0]).args(&words[1..]).output().ok()?;
+        output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    }
+
+    #[test]
+    #[ignore = "system"]
+    fn an_image_that_was_begun_and_is_mounted_elsewhere_is_not_written_to() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("disk.img").display().to_string();
+        let other = dir.path().join("other");
+        std::fs::create_dir(&other).unwrap();
+        std::fs::File::create(&path).unwrap().set_len(8 << 20).unwrap();
+        let other = other.to_str().unwrap();
+        let device =
+            can(&["mkfs.ext4", "-q", &path]).and_then(|_| can(&["losetup", "--find", "--show", &path]));
+        let Some(device) = device.filter(|device| can(&["mount", device, other]).is_some()) else {
+            return testutils::skip::skip("no loop device can be mounted here");
+        };
+        let place = Place::Image { path: path.clone() };
+        let disk = machine::action::TargetDisk { name: "disk0".into(), place, size_bytes: 8 << 20 };
+        let target = Target { disk, takes_place_of: DiskIdentity::default(), wipe: false };
+        let look = |root: &str| image(root, &target, &path, &[], (true, false));
+        let refused = look("/mnt/new");
+        let own = look(other);
+        // Somebody's device, beside the one that a killed run left.
+        let second = can(&["losetup", "--find", "--show", &path]).unwrap();
+        can(&["umount", other]);
+        let mounted = can(&["mount", &second, other]).is_some();
+        let beside = look("/mnt/new");
+        can(&["umount", other]);
+        let twice = look("/mnt/new");
+        can(&["losetup", "--detach", &second]);
+        // The kernel detaches a device only once its last user, such as another test that lists disks, has closed it.
+        let mut free = look("/mnt/new");
+        for _ in 0..600 {
+            if free.is_ok() {
+                break;
+            }
+            std::thread::sleep(std::time::Duration::from_millis(50));
+            free = look("/mnt/new");
+        }
+        can(&["losetup", "--detach", &device]);
+        let refused = refused.unwrap_err().to_string();
+        assert!(refused.contains(&format!("mounted at {other}")), "{refused}");
+        assert!(own.is_ok(), "{own:?}");
+        let beside = beside.unwrap_err().to_string();
+        assert!(mounted && beside.contains(&format!("mounted at {other}")), "{beside}");
+        let twice = twice.unwrap_err().to_string();
+        assert!(twice.contains(&device) && twice.contains(&second), "{twice}");
+        assert!(free.is_ok(), "{free:?}");
+    }
+}

@@ -1,0 +1,200 @@
+//! Prints a [`PlanFile`] as TOML. This is the only code that writes plan files; `check` reads them.
+//!
+//! Keys without a value are left out. The lists of keys name every field of the model, so a new field does
+//! not compile until it is printed or left out on purpose.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use engine::base::duration::spell;
+use engine::sys::exact_path::ExactPath;
+use engine::text::escape;
+
+use crate::plan::file::model::{
+    Component, DiskFile, DiskName, InterfaceFile, OnFailure, PlanFile, TargetFile, TargetKind, VerifyFile,
+    Words,
+};
+
+/// A table of a plan file.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Table {
+    Top,
+    Target,
+    Disk(usize),
+    Interface(usize),
+    Component(String),
+    /// A check of a component.
+    Verify(String, usize),
+}
+
+/// What a plan file has besides its values. Comments are given without `#`, and may contain anything.
+#[derive(Clone, Debug, Default)]
+pub struct Layout {
+    pub head: String,
+    /// The components that come first, in this order; the others follow by name.
+    pub order: Vec<String>,
+    /// Comments on the line of a key.
+    pub beside: BTreeMap<(Table, &'static str), String>,
+    /// Comments after the keys of a table.
+    pub below: BTreeMap<Table, String>,
+    pub tail: String,
+}
+
+type Keys = Vec<(&'static str, Option<String>)>;
+
+/// The printed fields of a struct, in this order; those after the semicolon are no keys of its table.
+macro_rules! keys {
+    ($value:expr => $kind:ident { $($key:ident),* $(; $($other:ident),*)? }) => {{
+        let $kind { $($key,)* $($($other: _,)*)? } = $value;
+        vec![$((stringify!($key).trim_start_matches("r#"), $key.toml())),*]
+    }};
+}
+
+pub fn render(file: &PlanFile, layout: &Layout) -> String {
+    let mut text = comment(&layout.head);
+    let mut table = |table: Table, header: &str, keys: Keys| {
+        text.push_str(if text.is_empty() { "" } else { "\n" });
+        text.push_str(header);
+        for (key, value) in keys.into_iter().filter_map(|(key, value)| Some((key, value?))) {
+            let beside = layout.beside.get(&(table.clone(), key));
+            let beside = beside.map(|text| format!("   # {}", escape::text(text))).unwrap_or_default();
+            text.push_str(&format!("{key} = {value}{beside}\n"));
+        }
+        text.extend(layout.below.get(&table).map(|below| comment(below)));
+    };
+    let top = keys!(file => PlanFile {
+        schema, name, snapshot, rto, rpo, parallel, on_failure, retries, retry_delay, protect, cleanup;
+        target, disk, interface, component, is_compared
+    });
+    table(Table::Top, "", top);
+    let target = keys!(&file.target => TargetFile {
+        kind, root, image, size, keep, room, same_hardware, host_name, new_machine_id, new_ssh_host_keys
+    });
+    table(Table::Target, "[target]\n", target);
+    for (number, disk) in file.disk.iter().enumerate() {
+        table(Table::Disk(number), "[[disk]]\n", keys!(disk => DiskFile { from, to, size, wipe }));
+    }
+    for (number, one) in file.interface.iter().enumerate() {
+        table(Table::Interface(number), "[[interface]]\n", keys!(one => InterfaceFile { name, mac }));
+    }
+    let mut components: Vec<(&String, &Component)> = file.component.iter().collect();
+    components
+        .sort_by_key(|(name, _)| layout.order.iter().position(|own| own == *name).unwrap_or(usize::MAX));
+    for (name, component) in components {
+        let path = format!("component.{}", key(name));
+        table(Table::Component(name.clone()), &format!("[{path}]\n"), component_keys(component));
+        for (number, verify) in component.verify.iter().enumerate() {
+            table(Table::Verify(name.clone(), number), &format!("[[{path}.verify]]\n"), verify_keys(verify));
+        }
+    }
+    if layout.tail.is_empty() { text } else { text + "\n" + &comment(&layout.tail) }
+}
+
+fn component_keys(component: &Component) -> Keys {
+    keys!(component => Component {
+        kind, needs, group, order, snapshot, rto, rpo, on_failure, retries, retry_delay, time_limit, cleanup,
+        paths, from, to, only, exclude, overwrite, delete, owners, untrusted, allow_devices, allow_setuid,
+        read_back, method, databases, r#as, tables, accept, bin_dir, run_as, inside, user, environment, input,
+        secret, repeat, volatile, check, run, at, timeline, map, settings;
+        verify, sample, resumes, restored, file, container, action
+    })
+}
+
+fn verify_keys(verify: &VerifyFile) -> Keys {
+    keys!(verify => VerifyFile {
+        kind, within, engine, database, dump, user, host, port, query, url, status, run, inside, path,
+        min_size, unit, expect, contains
+    })
+}
+
+fn comment(text: &str) -> String {
+    text.lines().map(|line| format!("# {}", escape::text(line)).trim_end().to_owned() + "\n").collect()
+}
+
+fn key(name: &str) -> String {
+    let is_bare = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    if !name.is_empty() && name.bytes().all(is_bare) { name.to_owned() } else { quoted(name) }
+}
+
+/// `text` as a TOML string on one line, in which invisible characters are escaped.
+pub fn quoted(text: &str) -> String {
+    let escaped = |c: char| match c {
+        '"' | '\\' => format!("\\{c}"),
+        '\n' => "\\n".to_owned(),
+        c if escape::text(&c.to_string()).len() > c.len_utf8() => format!("\\u{:04X}", u32::from(c)),
+        c => c.to_string(),
+    };
+    format!("\"{}\"", text.chars().map(escaped).collect::<String>())
+}
+
+/// A value of a key.
+trait Value {
+    /// How a value that `toml` leaves out is written where it cannot be left out.
+    const EMPTY: &str = "[]";
+
+    /// `None` if the key is left out.
+    fn toml(&self) -> Option<String>;
+}
+
+macro_rules! values {
+    ($($($kind:ty),+: |$value:ident| $text:expr;)*) => {
+        $($(impl Value for $kind {
+            fn toml(&self) -> Option<String> {
+                let $value = self;
+                $text
+            }
+        })+)*
+    };
+}
+
+values! {
+    u16, u32, u64, usize, i64: |number| Some(number.to_string());
+    Duration: |duration| Some(quoted(&spell(*duration)));
+    ExactPath: |path| Some(quoted(&path.written()));
+    Words: |words| words.0.toml();
+    OnFailure, TargetKind: |word| serde_json::to_value(word).ok()?.as_str().map(quoted);
+}
+
+impl Value for bool {
+    const EMPTY: &str = "false";
+
+    fn toml(&self) -> Option<String> {
+        self.then(|| "true".to_owned())
+    }
+}
+
+impl Value for String {
+    fn toml(&self) -> Option<String> {
+        // A script stays readable, line by line.
+        let is_script = self.ends_with('\n') && !self.contains("'''") && escape::lines(self) == **self;
+        Some(if is_script { format!("'''\n{self}'''") } else { quoted(self) })
+    }
+}
+
+impl Value for DiskName {
+    fn toml(&self) -> Option<String> {
+        Some(quoted(&self.written()))
+    }
+}
+
+impl<T: Value> Value for Option<T> {
+    fn toml(&self) -> Option<String> {
+        // A key that is set to `false` is not the same as a missing one.
+        self.as_ref().map(|value| value.toml().unwrap_or_else(|| T::EMPTY.to_owned()))
+    }
+}
+
+impl<T: Value> Value for Vec<T> {
+    fn toml(&self) -> Option<String> {
+        let items: Vec<String> = self.iter().filter_map(Value::toml).collect();
+        (!items.is_empty()).then(|| format!("[{}]", items.join(", ")))
+    }
+}
+
+impl Value for BTreeMap<String, String> {
+    fn toml(&self) -> Option<String> {
+        let pair = |(name, text): (&String, &String)| format!("{} = {}", key(name), quoted(text));
+        let pairs: Vec<String> = self.iter().map(pair).collect();
+        (!pairs.is_empty()).then(|| format!("{{ {} }}", pairs.join(", ")))
+    }
+}

@@ -1,0 +1,218 @@
+//! Turns the `files` steps of a plan into restores.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use engine::base::budget::Budget;
+use engine::base::limits;
+use engine::base::monitor::{Interrupt, Silent};
+use engine::browse::path::SnapPath;
+use engine::browse::reading::Reading;
+use engine::browse::reading::root_of;
+use engine::browse::walk::look_up;
+use engine::repo::read::IndexedRepository;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::tree::Entry;
+use engine::restore::databases::in_use::is_database;
+use engine::restore::options::{Overwrite, OwnerMode, OwnerPolicy, RestoreOptions, Selection};
+use engine::restore::plan::RestorePlan;
+use engine::restore::plan::owners::has_accounts;
+use engine::restore::source::{Origin, Source};
+use engine::sys::error::SysResult;
+use engine::sys::exact_path::{ExactPath, bytes_of, path_of};
+use engine::sys::rooted::Rooted;
+use engine::sys::target::Target;
+use engine::text::format;
+use machine::rebuild::bare_metal::NEVER_RESTORED;
+
+use crate::plan::artefact::{Amount, Files, PackUse};
+use crate::plan::init::CONVERGE_KEEPS;
+
+/// Threads for decrypting and decompressing one stream.
+const THREADS: usize = 2;
+const OVERWRITTEN_NAMED_MAX: usize = 1000;
+
+/// The context for reading contents from a repository.
+pub fn reading<'a>(indexed: &'a IndexedRepository, interrupt: &'a Interrupt) -> Reading<'a> {
+    Reading { repository: indexed, monitor: &Silent, interrupt, threads: THREADS }
+}
+
+/// What `snapshot` has at `path`, if that can be read.
+pub fn entry_at(reading: &Reading<'_>, snapshot: &Snapshot, path: &Path) -> Option<Entry> {
+    look_up(reading, &root_of(snapshot).ok()?, &SnapPath::parse(bytes_of(path)).ok()?).ok()?
+}
+
+/// The directory below `root` to which `files` are restored.
+pub fn directory(root: &str, files: &Files) -> PathBuf {
+    below(root, &files.to)
+}
+
+/// Converts `path`, absolute within `root`, to a path on this machine.
+pub fn below(root: &str, path: impl AsRef<Path>) -> PathBuf {
+    let names = bytes_of(path.as_ref()).split(|byte| *byte == b'/');
+    let names: Vec<&[u8]> = names.filter(|name| !name.is_empty() && *name != b".").collect();
+    Path::new(root).join(path_of(names.join(&b'/')))
+}
+
+/// `paths` on one line, for a message.
+pub fn listed(paths: &[ExactPath]) -> String {
+    paths.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+}
+
+/// Like [`listed`], for a title: a long list is counted.
+pub fn shortened(paths: &[ExactPath]) -> String {
+    format::paths(&paths.iter().map(ToString::to_string).collect::<Vec<_>>())
+}
+
+/// False if the file system at `root`, or the isolation of this process, does not allow device nodes.
+pub fn takes_devices(root: &Path) -> SysResult<bool> {
+    Ok(Target::create(root)?.dir(&[])?.takes_devices())
+}
+
+/// Creates the directory below `root` to which `files` are restored, refusing links in its path.
+pub fn make_directory(root: &str, files: &Files) -> SysResult<()> {
+    let names: Vec<&[u8]> =
+        files.to.split('/').filter(|name| !name.is_empty() && *name != ".").map(str::as_bytes).collect();
+    Target::create(Path::new(root))?.make_dirs(&names).map(drop)
+}
+
+/// The options for restoring `files` from `indexed`.
+pub fn options(root: &str, files: &Files, state_dir: &Path, indexed: &IndexedRepository) -> RestoreOptions {
+    let options = RestoreOptions {
+        selection: Selection {
+            subpath: files.from.as_ref().map(|path| bytes_of(path).to_vec()),
+            paths: files.paths.iter().map(|path| bytes_of(path).to_vec()).collect(),
+            include: files.include.clone(),
+            exclude: files.exclude.clone(),
+            sample: files.sample,
+        },
+        overwrite: match files.overwrite.as_str() {
+            "never" => Overwrite::Never,
+            "always" => Overwrite::Always,
+            _ => Overwrite::IfChanged,
+        },
+        delete: files.delete,
+        verify: files.read_back,
+        owners: OwnerPolicy {
+            mode: match files.owners.as_str() {
+                "numeric" => OwnerMode::Numeric,
+                "none" => OwnerMode::None,
+                _ => OwnerMode::ByName,
+            },
+            ..OwnerPolicy::default()
+        },
+        // A sample is deleted after the comparison, so there is no point in syncing it.
+        sync: files.sample.is_none(),
+        ..RestoreOptions::new(directory(root, files), state_dir)
+    };
+    match indexed.repository().client().store().blocking() {
+        Some(_) => options,
+        None => options.from_afar(Budget::of_process()),
+    }
+}
+
+/// The exclude patterns of `files` that a person wrote, as opposed to those that Lifeboat adds to plans.
+pub fn typed_excludes(files: &Files) -> Vec<String> {
+    let is_ours = |pattern: &str| NEVER_RESTORED.contains(&pattern) || CONVERGE_KEEPS.contains(&pattern);
+    files.exclude.iter().filter(|pattern| !is_ours(pattern)).cloned().collect()
+}
+
+/// Sets the owner policy in `options` to suit the system installed at `root`.
+pub fn settle_owners(
+    root: &str,
+    source: &dyn Source,
+    origin: &Origin,
+    options: &mut RestoreOptions,
+) -> SysResult<()> {
+    let path = options.selection.subpath.as_deref();
+    owners_of(root, &mut options.owners, || has_accounts(source, origin, path))
+}
+
+/// Maps owners for a system installed at `root` other than the running one. Files go to the accounts with the
+/// same names *in that system*, whose ids may differ. If it has no accounts, the running system's are used,
+/// unless the snapshot contains its own (`brings_accounts`).
+fn owners_of(root: &str, policy: &mut OwnerPolicy, brings_accounts: impl FnOnce() -> bool) -> SysResult<()> {
+    if root == "/" || policy.mode != OwnerMode::ByName {
+        return Ok(());
+    }
+    let system = Rooted::open(Path::new(root))?;
+    let rows = |path: &str| -> SysResult<Vec<(String, String)>> {
+        match system.read(path, limits::SYSTEM_FILE_MAX_BYTES, false) {
+            Ok(read) => Ok(String::from_utf8_lossy(&read.bytes).lines().filter_map(numbered).collect()),
+            Err(error) if error.io_kind() == ErrorKind::NotFound => Ok(Vec::new()),
+            Err(error) => Err(error),
+        }
+    };
+    let (users, groups) = (rows("/etc/passwd")?, rows("/etc/group")?);
+    if users.is_empty() && !brings_accounts() {
+        return Ok(());
+    }
+    // Names unknown to the target system must not be looked up in the running system.
+    *policy = OwnerPolicy { mode: OwnerMode::Numeric, users, groups };
+    Ok(())
+}
+
+/// The name and numeric id from a line of `passwd` or `group`.
+fn numbered(line: &str) -> Option<(String, String)> {
+    let mut fields = line.split(':');
+    let (name, number) = (fields.next()?, fields.nth(1)?);
+    (!name.is_empty() && number.parse::<u32>().is_ok()).then(|| (name.to_owned(), number.to_owned()))
+}
+
+/// The files that `plan` overwrites: the first `OVERWRITTEN_NAMED_MAX`, plus all databases.
+pub fn overwritten(plan: &RestorePlan, target: &Path) -> Vec<ExactPath> {
+    let below = |path: Vec<u8>| ExactPath(target.join(path_of(path.strip_prefix(b"/").unwrap_or(&path))));
+    let paths = plan.overwritten().map(below).enumerate();
+    let named = paths.filter(|(at, path)| *at < OVERWRITTEN_NAMED_MAX || is_database(path));
+    named.map(|(_, path)| path).collect()
+}
+
+/// The first `OVERWRITTEN_NAMED_MAX` files and directories that `plan` deletes.
+pub fn deleted(plan: &RestorePlan) -> Vec<ExactPath> {
+    plan.deleted().take(OVERWRITTEN_NAMED_MAX).map(ExactPath).collect()
+}
+
+/// The amount of work in `plan`, and the packs that it reads.
+pub fn amount(plan: &RestorePlan) -> (Amount, Vec<PackUse>) {
+    let counts = plan.counts();
+    let amount = Amount {
+        files: counts.files,
+        entries: counts.create + counts.update,
+        replaced: plan.overwritten().count() as u64,
+        bytes: counts.restore_bytes,
+        fetch_bytes: counts.fetch_bytes,
+        requests: counts.requests,
+    };
+    let packs = plan.pack_reads();
+    let packs = packs
+        .into_iter()
+        .map(|reads| PackUse { pack: reads.pack, requests: reads.requests, bytes: reads.bytes })
+        .collect();
+    (amount, packs)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_of_another_root_belong_to_those_that_it_knows_by_the_name() {
+        let root = tempfile::tempdir().unwrap();
+        std::fs::create_dir(root.path().join("etc")).unwrap();
+        std::fs::write(root.path().join("etc/passwd"), "root:x:0:0::/:/bin/sh\napp:x:77:7:::\nbad\n")
+            .unwrap();
+        let mut policy = OwnerPolicy::default();
+        owners_of(root.path().to_str().unwrap(), &mut policy, || false).unwrap();
+        let row = |name: &str, number: &str| (name.to_owned(), number.to_owned());
+        assert_eq!(policy.users, [row("root", "0"), row("app", "77")]);
+        assert_eq!((policy.groups.len(), policy.mode), (0, OwnerMode::Numeric));
+        let mut own = OwnerPolicy::default();
+        owners_of("/", &mut own, || true).unwrap();
+        assert_eq!(own, OwnerPolicy::default());
+        let empty = tempfile::tempdir().unwrap();
+        for (brings_accounts, mode) in [(false, OwnerMode::ByName), (true, OwnerMode::Numeric)] {
+            owners_of(empty.path().to_str().unwrap(), &mut own, || brings_accounts).unwrap();
+            assert_eq!(own.mode, mode);
+        }
+    }
+}

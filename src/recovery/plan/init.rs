@@ -1,0 +1,240 @@
+//! Generates a commented, ready-to-use plan file for a snapshot.
+
+pub mod databases;
+
+use database::sqlite::torn_files;
+use engine::repo::snapshot::Snapshot;
+use engine::sys::exact_path::ExactPath;
+use machine::model::SystemState;
+use machine::model::storage::DeviceKind;
+use machine::rebuild::bare_metal::{NEVER_RESTORED, identity_of};
+
+use crate::plan::file::model::{Component, DiskFile, DiskName, PlanFile, TargetKind, VerifyFile};
+use crate::plan::file::render::{Layout, Table, quoted, render};
+
+/// Files that belong to the running machine or its packages, and must not be overwritten.
+pub const CONVERGE_KEEPS: &[&str] = &[
+    "/.lifeboat",
+    "/dev/*",
+    "/proc/*",
+    "/sys/*",
+    "/run/*",
+    "/tmp/*",
+    "/boot",
+    "/usr/*",
+    "!/usr/local",
+    "/bin",
+    "/lib",
+    "/lib32",
+    "/lib64",
+    "/libx32",
+    "/sbin",
+    "/var/lib/dpkg",
+    "/var/lib/apt",
+    "/var/lib/rpm",
+    "/var/cache",
+    "/etc/fstab",
+    "/etc/crypttab",
+    "/etc/passwd",
+    "/etc/passwd-",
+    "/etc/group",
+    "/etc/group-",
+    "/etc/shadow",
+    "/etc/shadow-",
+    "/etc/gshadow",
+    "/etc/gshadow-",
+    "/etc/machine-id",
+    "/etc/hostname",
+    "lost+found",
+];
+
+/// The snapshot and target for which a plan file is written.
+pub struct Context<'a> {
+    pub name: &'a str,
+    /// The snapshot's name in the plan file.
+    pub named: &'a str,
+    pub snapshot: &'a Snapshot,
+    pub kind: TargetKind,
+    /// The captured state of the machine, if the snapshot has one.
+    pub state: Option<&'a SystemState>,
+}
+
+const HELP: &str = "Every key is described in lifeboat-plan-file(5). Change what does not fit, then:
+  lifeboat plan build THIS-FILE      resolve it, and see how long it will take
+  lifeboat plan apply PLAN --dry-run see every command
+  lifeboat plan apply PLAN           do it";
+
+const OPTIONAL: &str = r#"rto = "4h"         # how long the whole may take
+rpo = "1d"         # how old the snapshot may be
+parallel = 2       # steps at once
+protect = ["serial:S3Z9NX0M"]   # disks that are never written to"#;
+
+const EXAMPLE: &str = r#"[component.app]
+kind = "command"
+needs = ["files"]
+run = ["systemctl", "start", "app"]
+repeat = true        # it does no harm to run it twice
+
+[[component.app.verify]]
+kind = "http"
+url = "http://127.0.0.1:8080/health"
+within = "1m""#;
+
+/// A plan file in the making, with its comments.
+struct Draft {
+    file: PlanFile,
+    layout: Layout,
+}
+
+impl Draft {
+    /// Adds a component after the others, and returns its table.
+    fn add(&mut self, name: &str, component: Component) -> Table {
+        self.file.component.insert(name.to_owned(), component);
+        self.layout.order.push(name.to_owned());
+        Table::Component(name.to_owned())
+    }
+
+    fn beside(&mut self, table: &Table, key: &'static str, comment: &str) {
+        self.layout.beside.insert((table.clone(), key), comment.to_owned());
+    }
+
+    fn below(&mut self, table: &Table, comment: &str) {
+        self.layout.below.entry(table.clone()).or_default().extend([comment, "\n"]);
+    }
+}
+
+pub fn write(context: &Context<'_>) -> String {
+    let Context { name, named, snapshot, kind, .. } = *context;
+    let (id, host) = (snapshot.id.short(), &snapshot.host);
+    let head = format!("A restore plan, made from snapshot {id} of {host}.\n{HELP}");
+    let mut draft = Draft {
+        file: PlanFile { snapshot: Some(named.to_owned()), ..PlanFile::new(name, kind, None) },
+        layout: Layout { head, tail: EXAMPLE.to_owned(), ..Layout::default() },
+    };
+    draft.beside(&Table::Top, "snapshot", "a prefix of an id pins one for good");
+    draft.below(&Table::Top, OPTIONAL);
+    target(context, &mut draft);
+    machine(context, &mut draft);
+    if !databases::are_all(context) {
+        files(context, &mut draft);
+    }
+    databases::add(context, &mut draft);
+    render(&draft.file, &draft.layout)
+}
+
+fn target(context: &Context<'_>, draft: &mut Draft) {
+    let what = match context.kind {
+        TargetKind::Sandbox => {
+            let root = format!("/var/tmp/lifeboat-{}", context.name);
+            let image = quoted(&format!("{root}.img"));
+            draft.below(&Table::Target, &format!("image = {image}   # in a file system of its own"));
+            draft.below(&Table::Target, "size = \"20G\"\nkeep = true        # keep it at the end");
+            draft.file.target.root = Some(root);
+            "a separate place without network access, removed at the end"
+        }
+        TargetKind::RunningSystem => {
+            draft.below(&Table::Target, "root = \"/mnt/new\" # or onto the system below this directory");
+            "onto the running system"
+        }
+        TargetKind::BareMetal => {
+            draft.file.target.root = Some("/mnt/lifeboat".into());
+            "onto empty disks, from a rescue system"
+        }
+    };
+    draft.beside(&Table::Target, "kind", what);
+}
+
+/// Adds the components that rebuild the machine itself, if its state is known.
+fn machine(context: &Context<'_>, draft: &mut Draft) {
+    let Some(state) = context.state else { return };
+    let components = if context.kind == TargetKind::BareMetal {
+        disks(state, draft);
+        [
+            ("disks", None, "partitions, arrays, LUKS, LVM"),
+            ("file-systems", Some("disks"), "with their UUIDs, mounted below the root"),
+            ("boot", Some("files"), "what differs on this hardware, initial RAM disk, boot loader"),
+        ]
+    } else {
+        // Users come first, or packages would create the missing ones with arbitrary ids.
+        [
+            ("users", None, "users and groups, with their numbers where those are free"),
+            ("packages", Some("users"), "repositories, packages, marks"),
+            ("services", Some("files"), "units enabled, disabled and masked as they were"),
+        ]
+    };
+    for (kind, needs, what) in components {
+        let table = draft.add(kind, Component::new(kind, needs));
+        draft.beside(&table, "kind", what);
+    }
+}
+
+fn disks(state: &SystemState, draft: &mut Draft) {
+    draft.below(
+        &Table::Target,
+        "\nWhich disk here replaces which; `lsblk -o NAME,SIZE,SERIAL,WWN` lists them. Only an empty\n\
+         one is taken, unless `wipe = true`. A disk that is left out is not restored.",
+    );
+    for device in &state.storage.devices {
+        let DeviceKind::Disk(disk) = &device.kind else { continue };
+        let (name, node) = (DiskName::Device(identity_of(device, disk)), &device.name);
+        if !is_own(state, &device.key) {
+            let why = "was attached too, but fstab names nothing on it: it is left out";
+            draft.below(&Table::Target, &format!("{} ({node}) {why}", name.written()));
+            continue;
+        }
+        let table = Table::Disk(draft.file.disk.len());
+        draft.file.disk.push(DiskFile { from: name.clone(), to: name, size: None, wipe: false });
+        let model = disk.model.as_deref().unwrap_or("disk").trim();
+        draft.beside(&table, "from", &format!("it was {node}: {model:?}, {} bytes", device.size_bytes));
+        draft.below(&table, "or to = \"image:/FILE\" with size = \"20G\"");
+    }
+}
+
+/// Whether the disk belongs to the machine: it is in fstab, or mounted at a permanent location.
+pub fn is_own(state: &SystemState, disk: &str) -> bool {
+    let storage = &state.storage;
+    let passing = ["/run/", "/mnt", "/media"];
+    let lasting = |target: &str| !passing.iter().any(|place| target.starts_with(place));
+    let mounted = storage.mounts.iter().filter(|mount| lasting(&mount.target)).map(|mount| &mount.device);
+    let named = storage.fstab.iter().map(|entry| &entry.device).chain(mounted).flatten();
+    named.into_iter().any(|key| storage.disks_below(key).iter().any(|below| below == disk))
+}
+
+fn files(context: &Context<'_>, draft: &mut Draft) {
+    let mut paths = context.snapshot.source_paths();
+    paths.retain(|path| path.is_absolute());
+    paths.extend(paths.is_empty().then(|| "/".into()));
+    let is_known = context.state.is_some();
+    let (needs, kept) = match context.kind {
+        TargetKind::BareMetal => (Some("file-systems"), NEVER_RESTORED),
+        TargetKind::RunningSystem if is_known => (Some("packages"), CONVERGE_KEEPS),
+        TargetKind::RunningSystem if !context.snapshot.attachments.is_empty() => (None, &["/.lifeboat"][..]),
+        _ => (None, &[][..]),
+    };
+    let mut torn = match context.kind {
+        TargetKind::BareMetal => databases::torn_in_rebuild(context.snapshot),
+        _ if kept.is_empty() => Vec::new(),
+        _ => databases::torn(context.snapshot),
+    };
+    torn.extend(torn_files(context.snapshot));
+    let mut files = Component {
+        paths: paths.into_iter().map(ExactPath).collect(),
+        exclude: kept.iter().map(|pattern| (*pattern).to_owned()).chain(torn.clone()).collect(),
+        ..Component::new("files", needs.filter(|_| is_known))
+    };
+    let table = Table::Component("files".into());
+    if context.kind == TargetKind::BareMetal {
+        (files.owners, files.read_back) = (Some("numeric".into()), true);
+        let dumped = if torn.is_empty() { "" } else { "; databases, which have dumps" };
+        draft.beside(&table, "exclude", &format!("created by the kernel{dumped}"));
+        draft.beside(&table, "owners", "as a whole machine needs it");
+        draft.beside(&table, "read_back", "every file is compared with the snapshot");
+    } else {
+        files.verify.push(VerifyFile { kind: "checksum".into(), ..VerifyFile::default() });
+        draft.beside(&Table::Verify("files".into(), 0), "kind", "read back, and compared with the snapshot");
+    }
+    if kept.is_empty() {
+        draft.below(&table, "exclude = [\"*.tmp\"]");
+    }
+    draft.add("files", files);
+}

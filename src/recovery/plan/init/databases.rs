@@ -1,0 +1,191 @@
+//! The part of a new plan file that loads databases from their dumps.
+//!
+//! A backup copies a database server's files one by one while the server writes to them. Started from such a
+//! copy, a server may fail or silently lose data. A machine with dumps is therefore rebuilt without those files.
+
+use std::path::Path;
+
+use database::engines;
+use database::resident::{self, Resident};
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
+use engine::repo::snapshot::engine::Engine;
+use engine::repo::wal::base::has_window;
+use engine::text::escape;
+
+use crate::plan::file::model::{Component, OnFailure, TargetKind};
+use crate::plan::file::render::{Table, quoted};
+use crate::plan::init::{Context, Draft};
+
+fn dumps(snapshot: &Snapshot) -> Vec<&Attachment> {
+    let is_dump = |one: &&Attachment| one.kind == KIND_DATABASE && one.fault.is_none();
+    snapshot.attachments.iter().filter(is_dump).collect()
+}
+
+/// True if the plan has nothing to restore but databases. Their dumps are streamed, not written as files.
+pub fn are_all(context: &Context<'_>) -> bool {
+    context.kind == TargetKind::RunningSystem
+        && context.state.is_none()
+        && context.snapshot.sources.iter().all(|path| path.starts_with("/.lifeboat/"))
+        && !dumps(context.snapshot).is_empty()
+}
+
+/// The data directory of the server that `dump` came from, if a file copy of it is unusable.
+fn directory(dump: &Attachment) -> Option<&str> {
+    let is_server = dump.engine().is_some_and(Engine::has_server) && !dump.details.contains_key("container");
+    dump.details.get("data_directory").map(String::as_str).filter(|_| is_server)
+}
+
+/// Patterns that exclude the files of database servers that have dumps, but not their settings.
+pub fn torn(snapshot: &Snapshot) -> Vec<String> {
+    let directories = dumps(snapshot).into_iter().filter_map(directory).map(escape::glob);
+    directories.flat_map(|dir| [format!("{dir}/*"), format!("!{dir}/*.conf")]).collect()
+}
+
+/// Whether `snapshot` has a dump of the server whose data directory is `dir`.
+pub fn is_dumped(snapshot: &Snapshot, dir: &Path) -> bool {
+    dumps(snapshot).into_iter().filter_map(directory).any(|own| Path::new(own) == dir)
+}
+
+/// Like `torn`, for a machine that is rebuilt.
+pub fn torn_in_rebuild(snapshot: &Snapshot) -> Vec<String> {
+    dumps(snapshot).into_iter().flat_map(resident::torn).collect()
+}
+
+/// Whether a rebuild loads `dump`. The others need programs that only run once the machine has started.
+pub fn is_loaded_in_rebuild(dump: &Attachment) -> bool {
+    let is_file = dump.engine().is_some_and(Engine::is_file) && dump.details.contains_key("path");
+    is_file || Resident::of(dump, "/").is_some()
+}
+
+/// The options with which `database restore` loads one of the others there.
+pub fn options_after_rebuild(dump: &Attachment) -> String {
+    match resident::directory(dump).filter(|_| dump.engine().is_some_and(Engine::is_base_backup)) {
+        _ if has_window(dump) => "--at latest --replace".into(),
+        Some(directory) => format!("--to {}", escape::shell(directory)),
+        None => "--replace".into(),
+    }
+}
+
+/// Adds the database section of a bare-metal plan.
+fn rebuilt(context: &Context<'_>, dumps: &[&Attachment], draft: &mut Draft) {
+    let (now, later): (Vec<&Attachment>, Vec<&Attachment>) =
+        dumps.iter().partition(|dump| is_loaded_in_rebuild(dump));
+    let table = Table::Component("files".into());
+    if !later.is_empty() {
+        draft.below(&table, "\nThese databases are restored when the machine has started:");
+    }
+    for dump in later {
+        let (name, options) = (escape::shell(&dump.name), options_after_rebuild(dump));
+        draft.below(&table, &format!("  lifeboat database restore {} {name} {options}", context.named));
+    }
+    if !now.is_empty() {
+        let loading = Component {
+            only: now.iter().map(|dump| dump.name.clone()).collect(),
+            method: Some("replace".into()),
+            on_failure: Some(OnFailure::Continue),
+            ..Component::new("databases", ["files"])
+        };
+        let table = draft.add("databases", loading);
+        draft.beside(&table, "kind", "from their dumps, by the machine's own programs");
+    }
+}
+
+/// Adds the components that load the snapshot's dumps, where a server is running or can be started.
+pub(super) fn add(context: &Context<'_>, draft: &mut Draft) {
+    let dumps = dumps(context.snapshot);
+    if dumps.is_empty() {
+        return;
+    }
+    if context.kind == TargetKind::BareMetal {
+        return rebuilt(context, &dumps, draft);
+    }
+    let in_sandbox = context.kind == TargetKind::Sandbox;
+    let table = Table::Component("databases".into());
+    let mut component = Component::new("databases", (!are_all(context)).then_some("files"));
+    for dump in &dumps {
+        let engine = dump.engine.as_deref().unwrap_or_default();
+        let version = dump.version.as_deref().unwrap_or_default();
+        draft.below(&table, &format!("{}: {engine} {version}", dump.name));
+        let is_program = dump.engine() == Some(Engine::Command)
+            || dump.engine().is_some_and(Engine::is_file) && !dump.details.contains_key("path");
+        component.exclude.extend((in_sandbox && is_program).then(|| dump.name.clone()));
+    }
+    draft.beside(&table, "exclude", "loaded by a separate program: write a `command` for it");
+    let more = if in_sandbox {
+        "Each gets its own server, removed with the sandbox; its socket is in\n\
+         /run/lifeboat/NAME there, its port on the sandbox's loopback."
+    } else {
+        "method = \"replace\"   # replace an existing database; engine `command` always needs it"
+    };
+    draft.below(&table, more);
+    let loaded = dumps.iter().filter(|dump| !component.exclude.contains(&dump.name));
+    loaded.filter_map(|dump| query(dump)).for_each(|example| draft.below(&table, &example));
+    draft.add("databases", component);
+}
+
+/// A commented-out example verification, since only the user knows what a dump should contain.
+fn query(dump: &Attachment) -> Option<String> {
+    let facts = engines::facts(dump.engine()?);
+    let (engine, expect) = facts.dialect?;
+    let database = dump.details.get("path").filter(|_| engine.is_embedded());
+    let mut subject = dump.files.iter().filter(|file| file.role == "dump").map(|file| &file.subject);
+    let database = database.or(subject.rfind(|name| !facts.common.contains(&name.as_str())));
+    Some(format!(
+        r#"[[component.databases.verify]]
+kind = "sql"
+engine = {engine:?}
+database = {database}
+query = "SELECT count(*) > 1000 FROM orders"
+expect = {expect:?}"#,
+        database = quoted(database.map_or("app", String::as_str)),
+        engine = engine.name(),
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::file::check::check;
+    use crate::plan::init;
+
+    fn dump(name: &str, engine: &str, place: (&str, &str)) -> Attachment {
+        Attachment {
+            kind: KIND_DATABASE.into(),
+            name: name.into(),
+            engine: Some(engine.into()),
+            details: [(place.0.to_owned(), place.1.to_owned())].into(),
+            ..Attachment::default()
+        }
+    }
+
+    #[test]
+    fn a_rebuilt_server_starts_from_its_dump_rather_than_on_files_that_were_copied_from_under_it() {
+        let attachments = vec![
+            dump("main", "postgres", ("data_directory", "/var/lib/postgresql/15/main")),
+            dump("web", "mariadb", ("data_directory", "/var/lib/mysql")),
+            dump("cache", "redis", ("path", "/var/lib/redis/dump.rdb")),
+            dump("boxed", "postgres", ("container", "shop-db-1")),
+        ];
+        let time = [1_796_083_200, 0];
+        let snapshot = serde_json::from_value(serde_json::json!({
+            "schema": "", "id": "00".repeat(16), "host": "m", "sequence": 1, "previous": null, "time": time,
+            "finished": time, "sources": ["/"], "root": {}, "segments": 0, "last_segment": null, "epoch": 0,
+            "faults": 0, "statistics": {}, "attachments": attachments, "tool": "",
+        }))
+        .unwrap();
+        let kind = TargetKind::BareMetal;
+        let context = Context { name: "m", named: "latest", snapshot: &snapshot, kind, state: None };
+        let text = init::write(&context);
+        let file = check(&text).unwrap_or_else(|mistakes| panic!("{mistakes:?}\n{text}"));
+        assert!(file.component["files"].read_back);
+        let exclude = &file.component["files"].exclude;
+        for pattern in
+            ["/var/lib/mysql/*", "/var/lib/postgresql/15/main/*", "!/var/lib/postgresql/15/main/*.conf"]
+        {
+            assert!(exclude.iter().any(|one| one == pattern), "{exclude:?}");
+        }
+        assert_eq!(file.component["databases"].only, ["main", "web", "cache"]);
+        assert!(text.contains("#   lifeboat database restore latest boxed --replace\n"), "{text}");
+    }
+}

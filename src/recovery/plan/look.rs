@@ -1,0 +1,187 @@
+//! Examines this machine: the programs that a plan runs, its root directory, and free space.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use engine::base::hex;
+use engine::sys::error::SysError;
+use engine::sys::space::free;
+use machine::action::{Check, CommandLine, Operation, Place, TargetDisk};
+use machine::programs::find_program;
+use machine::rebuild::mounts::is_compression;
+
+use crate::plan::artefact::{Content, RootFound, Step, Work};
+use crate::plan::error::PlanError;
+use crate::plan::file::model::TargetKind;
+use crate::plan::files;
+use crate::plan::forecast::Space;
+use crate::plan::probe::Probe;
+
+/// Maximum overhead per file: its inode and the unused part of its last block.
+const ENTRY_BYTES: u64 = 4096;
+/// How many times larger a dump becomes when loaded, with tables, indexes and write-ahead log.
+pub const LOADED_TIMES: u64 = 3;
+/// The fraction of an image's size that is sure to be available for files.
+const IMAGE_SHARE: f64 = 0.92;
+
+/// The major version of a database: `15` for `15.18 (Debian…)`.
+pub fn major(version: &str) -> Option<u32> {
+    let digits = version.trim_start_matches(|c: char| !c.is_ascii_digit());
+    digits.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+}
+
+/// The hash of every program that the steps run outside the root; `None` if it is missing.
+pub fn tools(steps: &[Step]) -> BTreeMap<String, Option<String>> {
+    let mut found = BTreeMap::new();
+    let mut add = |command: &CommandLine| {
+        let mut names: Vec<&str> = Vec::new();
+        match (&command.chroot, &command.user) {
+            (Some(_), _) => names.push("chroot"),
+            (None, Some(_)) => names.push("runuser"),
+            (None, None) => {}
+        }
+        if command.chroot.is_none() {
+            names.extend(command.argv.first().map(String::as_str));
+        }
+        for name in names {
+            found.entry(name.to_owned()).or_insert_with(|| find_program(name).and_then(|path| hash(&path)));
+        }
+    };
+    for step in steps {
+        match &step.work {
+            Work::Files(_) => {}
+            Work::Verify(verify) => {
+                if let Probe::Command { command, .. } = &verify.probe {
+                    add(command);
+                }
+            }
+            Work::Action(action) => {
+                match &action.operation {
+                    Operation::Run { commands } => commands.iter().for_each(&mut add),
+                    Operation::Attach(TargetDisk { place: Place::Image { .. }, .. }) => {
+                        add(&CommandLine::new(["losetup"]));
+                    }
+                    _ => {}
+                }
+                if let Some(Check::Succeeds(command) | Check::Prints { command, .. }) = &action.check {
+                    add(command);
+                }
+                action.release.iter().for_each(&mut add);
+            }
+        }
+    }
+    found
+}
+
+fn hash(path: &Path) -> Option<String> {
+    let file = std::fs::File::open(path).ok()?;
+    let mut hasher = blake3::Hasher::new();
+    hasher.update_reader(file).ok()?;
+    Some(hex::encode(&hasher.finalize().as_bytes()[..16]))
+}
+
+/// The current state of the root directory.
+pub fn root(path: &str) -> Result<RootFound, PlanError> {
+    let failed = |error| PlanError::Look(SysError::at("look at", Path::new(path), error));
+    match std::fs::read_dir(path) {
+        Ok(mut entries) => match entries.next() {
+            None => Ok(RootFound::Empty),
+            Some(_) => Ok(RootFound::Filled),
+        },
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(RootFound::Absent),
+        Err(error) => Err(failed(error)),
+    }
+}
+
+/// The required and available space on each file system.
+pub fn space(content: &Content) -> Result<Vec<Space>, PlanError> {
+    let mut needs: BTreeMap<PathBuf, (u64, u64)> = BTreeMap::new();
+    for step in &content.steps {
+        if let Work::Files(files) = &step.work {
+            let need = needs.entry(files::directory(&content.target.root, files)).or_default();
+            need.0 += files.amount.bytes + files.amount.entries * ENTRY_BYTES;
+            need.1 += files.amount.entries;
+        }
+        match (&step.reads, &step.work, content.target.kind) {
+            (Some(reads), _, TargetKind::Sandbox) => {
+                let need = needs.entry(PathBuf::from(&content.target.root)).or_default();
+                need.0 += LOADED_TIMES * reads.amount.bytes;
+            }
+            (Some(reads), Work::Action(action), _) => {
+                // Count only file-based databases: servers keep their data elsewhere, and its size is
+                // unknown.
+                let directory = action.writes.as_ref().and_then(|path| Path::new(path).parent());
+                directory
+                    .into_iter()
+                    .for_each(|dir| needs.entry(dir.to_owned()).or_default().0 += reads.amount.bytes);
+            }
+            _ => {}
+        }
+    }
+    let sum = || needs.values().fold((0, 0), |sum, need| (sum.0 + need.0, sum.1 + need.1));
+    if let Some(image) = &content.target.image {
+        let (bytes, inodes) = sum();
+        let room = (image.size_bytes as f64 * IMAGE_SHARE) as u64;
+        let mut all = vec![judge(image.path.clone(), (bytes, inodes), (room, None))];
+        // The image file grows as it is filled.
+        let above = existing(Path::new(&image.path));
+        let free = free(&above).map_err(PlanError::Look)?;
+        all.push(judge(
+            above.display().to_string(),
+            (bytes.min(image.size_bytes), 1),
+            (free.bytes, free.inodes),
+        ));
+        return Ok(all);
+    }
+    if !content.target.disks.is_empty() {
+        let room = content.target.disks.iter().map(|disk| disk.disk.size_bytes).sum();
+        // The rebuild has sized its file systems by what the files took there.
+        let bytes = if content.steps.iter().any(compresses) { sum().0.min(room) } else { sum().0 };
+        let mut all = vec![judge("the target disks".into(), (bytes, 0), (room, None))];
+        // An image grows as it is filled, and its file systems do not see that the disk below is full.
+        if let [Place::Image { path }, ..] =
+            Vec::from_iter(content.target.disks.iter().map(|one| &one.disk.place))[..]
+        {
+            let above = existing(Path::new(path));
+            let free = free(&above).map_err(PlanError::Look)?;
+            all.push(judge(above.display().to_string(), (bytes, 1), (free.bytes, free.inodes)));
+        }
+        return Ok(all);
+    }
+    let mut by_device: BTreeMap<u64, Space> = BTreeMap::new();
+    for (directory, (bytes, inodes)) in needs {
+        let there = existing(&directory);
+        let free = free(&there).map_err(PlanError::Look)?;
+        let found = by_device
+            .entry(free.device)
+            .or_insert_with(|| judge(there.display().to_string(), (0, 0), (free.bytes, free.inodes)));
+        *found = judge(
+            found.place.clone(),
+            (found.needed_bytes + bytes, found.needed_inodes + inodes),
+            (free.bytes, free.inodes),
+        );
+    }
+    Ok(by_device.into_values().collect())
+}
+
+fn judge(place: String, needed: (u64, u64), free: (u64, Option<u64>)) -> Space {
+    Space {
+        place,
+        needed_bytes: needed.0,
+        free_bytes: free.0,
+        needed_inodes: needed.1,
+        free_inodes: free.1,
+        fits: needed.0 <= free.0 && free.1.is_none_or(|free| needed.1 <= free),
+    }
+}
+
+/// The nearest existing directory at or above `path`.
+pub fn existing(path: &Path) -> PathBuf {
+    path.ancestors().find(|path| path.is_dir()).unwrap_or(Path::new("/")).to_owned()
+}
+
+/// Whether `step` mounts a file system that compresses.
+fn compresses(step: &Step) -> bool {
+    let Work::Action(action) = &step.work else { return false };
+    matches!(&action.operation, Operation::Run { commands } if commands.iter().flat_map(|one| &one.argv).any(|word| is_compression(word)))
+}

@@ -1,0 +1,33 @@
+//! Restore plans. Turns a hand-written file into a reviewable plan, and executes it.
+//!
+//! `file` reads a plan file and finds every mistake in it; `init` writes one from a snapshot. `build` turns
+//! it into a built plan: ordered steps, pinned snapshots, the packs and bytes to read, and predicted times
+//! (`predict`). The built plan is data, and its id is its hash. Only `apply` acts: it keeps a journal, checks
+//! before it overwrites, continues after a crash, and leaves a record that improves the next prediction.
+//!
+//! Actions for disks and databases are in `system`; output and prompts are in `app::operator`.
+
+pub mod apply;
+pub mod artefact;
+pub mod build;
+pub mod changes;
+pub mod diff;
+pub mod disks;
+pub mod error;
+pub mod explain;
+pub mod file;
+pub mod files;
+pub mod forecast;
+pub mod init;
+pub mod load;
+pub mod look;
+pub mod packages;
+pub mod point_in_time;
+pub mod predict;
+pub mod present;
+pub mod probe;
+pub mod safeguards;
+pub mod sandbox;
+pub mod saved;
+pub mod surroundings;
+pub mod verify;

@@ -1,0 +1,288 @@
+//! Estimates step durations from recent runs or, if there are none, from the amount of work.
+//!
+//! Restores differ in size, so each past run is expressed as a slowdown relative to a reference machine. The
+//! estimate is the median of the last few slowdowns, and their range gives the uncertainty.
+
+use std::collections::BTreeMap;
+
+use machine::action::Stage;
+use serde::{Deserialize, Serialize};
+
+use crate::plan::artefact::{Step, Work};
+use crate::plan::forecast::Estimate;
+use crate::plan::probe::Probe;
+
+/// How many recent runs are used. Older runs are ignored, because machines change.
+const NEWEST: usize = 5;
+/// Uncertainty factors for estimates made with and without a short measurement.
+const MEASURED_RANGE: f64 = 2.0;
+const UNKNOWN_RANGE: f64 = 5.0;
+/// The reference machine: its throughput, and its cost in seconds per entry and per request.
+const BYTES_PER_SECOND: f64 = 150e6;
+const LOADED_BYTES_PER_SECOND: f64 = 20e6;
+const ENTRY_SECONDS: f64 = 60e-6;
+const REQUEST_SECONDS: f64 = 1e-3;
+
+/// The time that one step took, for later predictions.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Observation {
+    /// The kind of step, from [`method_of`].
+    pub method: String,
+    /// The repository and target kind, both of which affect timings.
+    pub place: String,
+    pub load: Load,
+    /// Execution time, excluding time spent waiting for the user.
+    pub seconds: f64,
+}
+
+/// The amount of work in a step.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Load {
+    pub bytes: u64,
+    /// Files, directories and links to create.
+    pub entries: u64,
+    /// Ranged reads from the repository.
+    pub requests: u64,
+}
+
+/// A step's timing category. Steps in one category are assumed to work at the same rate.
+pub fn method_of(step: &Step) -> String {
+    if let Some(dump) = step.dump() {
+        // Load time depends on the dump's size, unlike starting the server or comparing.
+        return format!("database-{}", dump.task.word());
+    }
+    match &step.work {
+        Work::Files(_) => "files".to_owned(),
+        // Group actions by id prefix, so that `mkfs:/boot` shares timings with every other mkfs.
+        Work::Action(action) => match action.id.split_once(':') {
+            // Installing packages takes minutes; marking them takes no time.
+            Some(("converge", what)) => format!("converge-{what}"),
+            Some((method, _)) => method.to_owned(),
+            // Custom commands all differ, so each is timed separately. Rebuild actions are alike everywhere.
+            None if action.stage == Stage::Custom => step.id.clone(),
+            None => action.id.clone(),
+        },
+        Work::Verify(verify) => match &verify.probe {
+            Probe::Command { .. } => format!("verify-command {}", step.id),
+            Probe::Http { .. } => "verify-http".to_owned(),
+            Probe::File { .. } => "verify-file".to_owned(),
+            Probe::Checksum { .. } => "verify-checksum".to_owned(),
+            Probe::Port { .. } => "verify-port".to_owned(),
+        },
+    }
+}
+
+/// The seconds that `load` takes on the reference machine.
+pub fn nominal(method: &str, load: Load) -> f64 {
+    let start = match method {
+        "files" | "verify-checksum" => 0.02,
+        "partition" => 3.0,
+        "mkfs" => 2.0,
+        "converge-install" => 120.0,
+        "initramfs" => 30.0,
+        "boot-loader" => 10.0,
+        "database-server" => 3.0,
+        _ => 0.5,
+    };
+    let speed = if method == "database-load" { LOADED_BYTES_PER_SECOND } else { BYTES_PER_SECOND };
+    start
+        + load.bytes as f64 / speed
+        + load.entries as f64 * ENTRY_SECONDS
+        + load.requests as f64 * REQUEST_SECONDS
+}
+
+/// Estimates a step's duration from the timings in `seen`, oldest first. `measured` is this machine's
+/// slowdown against the reference machine in a short measurement; it is used only if there are no past runs.
+pub fn estimate(
+    seen: &[Observation],
+    method: &str,
+    place: &str,
+    load: Load,
+    measured: Option<f64>,
+) -> Estimate {
+    let alike = |one: &&Observation| one.method == method && one.place == place && one.seconds > 0.0;
+    let slowness = |one: &Observation| one.seconds / nominal(method, one.load);
+    let mut past: Vec<f64> = seen.iter().rev().filter(alike).take(NEWEST).map(slowness).collect();
+    past.sort_by(f64::total_cmp);
+    let (low, middle, high, basis) = match (past.as_slice(), measured) {
+        ([], Some(measured)) => (
+            measured / MEASURED_RANGE,
+            measured,
+            measured * MEASURED_RANGE,
+            "estimated from a short measurement".to_owned(),
+        ),
+        ([], None) => (1.0 / UNKNOWN_RANGE, 1.0, UNKNOWN_RANGE, "a guess, without past runs".to_owned()),
+        ([only], _) => (*only, *only, *only, "based on the last run".to_owned()),
+        (past, _) => {
+            let basis = format!("based on the last {} runs", past.len());
+            (past[0], past[past.len() / 2], past[past.len() - 1], basis)
+        }
+    };
+    let plain = nominal(method, load);
+    Estimate { low_seconds: low * plain, expected_seconds: middle * plain, high_seconds: high * plain, basis }
+}
+
+/// Simulates running `steps`, `parallel` at a time, and returns their start and end times in seconds. `steps`
+/// must be in dependency order.
+pub fn play(steps: &[Step], seconds: &[f64], parallel: usize) -> Vec<(f64, f64)> {
+    let numbers: BTreeMap<&str, usize> =
+        steps.iter().enumerate().map(|(number, step)| (step.id.as_str(), number)).collect();
+    let mut times: Vec<Option<(f64, f64)>> = vec![None; steps.len()];
+    let mut free = vec![0.0f64; parallel.max(1)];
+    for _ in 0..steps.len() {
+        // Pick the ready step that can start earliest, breaking ties by plan order.
+        let ready = |number: usize| {
+            let needs = steps[number]
+                .needs
+                .iter()
+                .chain(&steps[number].after)
+                .filter_map(|id| numbers.get(id.as_str()));
+            needs
+                .map(|need| times[*need].map(|(_, end)| end))
+                .try_fold(0.0, |latest: f64, end| Some(latest.max(end?)))
+        };
+        let next = (0..steps.len())
+            .filter(|number| times[*number].is_none())
+            .filter_map(|number| Some((ready(number)?, number)))
+            .min_by(|left, right| left.0.total_cmp(&right.0).then(left.1.cmp(&right.1)));
+        let Some((ready, number)) = next else { break };
+        let place = (0..free.len()).min_by(|left, right| free[*left].total_cmp(&free[*right])).unwrap_or(0);
+        let begin = ready.max(free[place]);
+        let end = begin + seconds[number];
+        free[place] = end;
+        times[number] = Some((begin, end));
+    }
+    times.into_iter().map(|time| time.unwrap_or((0.0, 0.0))).collect()
+}
+
+/// The time until every step selected by `counts` is done, allowing for parallelism.
+pub fn total(
+    steps: &[Step],
+    estimates: &BTreeMap<String, Estimate>,
+    parallel: usize,
+    counts: &dyn Fn(&Step) -> bool,
+) -> Estimate {
+    let end = |seconds: fn(&Estimate) -> f64| {
+        let seconds: Vec<f64> =
+            steps.iter().map(|step| estimates.get(&step.id).map_or(0.0, seconds)).collect();
+        let times = play(steps, &seconds, parallel);
+        let counted = steps.iter().zip(times).filter(|(step, _)| counts(step));
+        counted.map(|(_, (_, end))| end).fold(0.0, f64::max)
+    };
+    Estimate {
+        low_seconds: end(|estimate| estimate.low_seconds),
+        expected_seconds: end(|estimate| estimate.expected_seconds),
+        high_seconds: end(|estimate| estimate.high_seconds),
+        basis: "all steps together".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use engine::base::ids::SnapshotId;
+    use machine::action::{Action, Operation};
+
+    use super::*;
+    use crate::plan::file::model::OnFailure;
+    use crate::plan::probe::Verify;
+
+    fn load(mib: u64) -> Load {
+        Load { bytes: mib << 20, entries: 10, requests: mib / 4 }
+    }
+
+    #[test]
+    fn the_last_five_runs_at_the_same_place_give_time_and_range() {
+        let here = |mib: u64, slowness: f64| Observation {
+            method: "files".into(),
+            place: "here".into(),
+            load: load(mib),
+            seconds: slowness * nominal("files", load(mib)),
+        };
+        let mut past = vec![here(500, 90.0)];
+        past.extend(
+            [(20, 2.0), (400, 1.5), (10, 3.0), (70, 2.5), (9, 1.0)].map(|(mib, slow)| here(mib, slow)),
+        );
+        past.push(Observation { place: "there".into(), ..here(100, 50.0) });
+        let found = estimate(&past, "files", "here", load(100), Some(9.0));
+        let plain = nominal("files", load(100));
+        for (seconds, slowness) in
+            [(found.low_seconds, 1.0), (found.expected_seconds, 2.0), (found.high_seconds, 3.0)]
+        {
+            assert!((seconds / plain / slowness - 1.0).abs() < 1e-9, "{found:?}");
+        }
+        assert_eq!(found.basis, "based on the last 5 runs");
+    }
+
+    #[test]
+    fn without_past_runs_a_measurement_narrows_the_estimate() {
+        let guess = estimate(&[], "files", "here", load(100), None);
+        let measured = estimate(&[], "files", "here", load(100), Some(2.0));
+        assert_eq!(measured.expected_seconds, 2.0 * guess.expected_seconds);
+        let range = |one: &Estimate| one.high_seconds / one.low_seconds;
+        assert!(range(&measured) < range(&guess) && guess.basis.contains("without past runs"));
+    }
+
+    fn step(id: &str, needs: &[&str]) -> Step {
+        let probe = Probe::Port { host: "h".into(), port: 1 };
+        Step {
+            id: id.into(),
+            component: id.into(),
+            title: id.into(),
+            snapshot: SnapshotId([0; 16]),
+            work: Work::Verify(Box::new(Verify { probe, within_seconds: 0 })),
+            reads: None,
+            needs: needs.iter().map(|need| (*need).to_owned()).collect(),
+            after: Vec::new(),
+            on_failure: OnFailure::Halt,
+            retries: 0,
+            retry_delay_seconds: 0,
+        }
+    }
+
+    #[test]
+    fn steps_go_side_by_side_as_far_as_places_and_needs_allow() {
+        let steps = [step("a", &[]), step("b", &[]), step("c", &[]), step("d", &["a"])];
+        let times = play(&steps, &[4.0, 1.0, 2.0, 1.0], 2);
+        assert_eq!(times, [(0.0, 4.0), (0.0, 1.0), (1.0, 3.0), (4.0, 5.0)]);
+        let times = play(&steps, &[4.0, 1.0, 2.0, 1.0], 1);
+        assert_eq!(times.iter().map(|(_, end)| *end).fold(0.0, f64::max), 8.0);
+    }
+
+    #[test]
+    fn the_whole_takes_as_long_as_its_steps_do_together() {
+        let steps = [step("a", &[]), step("b", &["a"])];
+        let estimate = |low_seconds, expected_seconds, high_seconds| Estimate {
+            low_seconds,
+            expected_seconds,
+            high_seconds,
+            basis: String::new(),
+        };
+        let estimates = BTreeMap::from([
+            ("a".to_owned(), estimate(1.0, 2.0, 4.0)),
+            ("b".to_owned(), estimate(5.0, 10.0, 20.0)),
+        ]);
+        let all = total(&steps, &estimates, 2, &|_| true);
+        assert_eq!((all.low_seconds, all.expected_seconds, all.high_seconds), (6.0, 12.0, 24.0));
+        assert_eq!(total(&steps, &estimates, 2, &|step| step.id == "a").expected_seconds, 2.0);
+        let steps = [step("a", &[]), Step { after: vec!["a".into()], ..step("b", &[]) }];
+        assert_eq!(total(&steps, &estimates, 2, &|_| true).expected_seconds, 12.0);
+    }
+
+    #[test]
+    fn what_takes_long_is_timed_by_itself_whatever_its_component_is_called() {
+        let timed = |id: &str, stage: Stage| {
+            let action = Action::new(id, id, stage, Operation::Run { commands: Vec::new() });
+            let own = step(&format!("part/{id}"), &[]);
+            method_of(&Step { work: Work::Action(Box::new(action)), ..own })
+        };
+        let nominal_seconds = |method: &str| nominal(method, Load::default());
+        assert_eq!(timed("initramfs", Stage::Boot), "initramfs");
+        assert!(nominal_seconds("initramfs") >= 30.0);
+        assert_eq!(timed("mkfs:/boot", Stage::FileSystems), "mkfs");
+        let (install, mark) =
+            (timed("converge:install", Stage::Packages), timed("converge:hold", Stage::Packages));
+        assert!(nominal_seconds(&install) > 100.0 * nominal_seconds(&mark), "{install} {mark}");
+        assert!(nominal_seconds(&timed("boot-loader:bios:disk0", Stage::Boot)) >= 10.0);
+        assert_eq!(timed("run", Stage::Custom), "part/run");
+    }
+}

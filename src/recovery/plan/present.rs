@@ -1,0 +1,91 @@
+//! Looks at the machine on which another is about to be rebuilt: its cards, its other disks, its firmware and its tools.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use engine::base::monitor::Interrupt;
+use engine::sys::command::{Input, Invocation};
+use engine::sys::disk;
+use machine::capture;
+use machine::parse::lsblk::parse_blkid;
+use machine::programs::PATH;
+use machine::rebuild::hardware::{Card, Present};
+use machine::rebuild::survivors::Signature;
+
+/// A dying disk answers slowly.
+const TIME_LIMIT: Duration = Duration::from_secs(120);
+
+/// `nodes` are those of the disks that are overwritten; there are none if all are images.
+pub fn look(nodes: BTreeMap<String, String>, interrupt: &Interrupt) -> Present {
+    let help = [("xfs", "mkfs.xfs 2>&1"), ("btrfs", "{ mkfs.btrfs -O list-all; mkfs.btrfs --help; } 2>&1")];
+    let mkfs_help = help.map(|(kind, script)| (kind.to_owned(), output(Invocation::shell(script)))).into();
+    if nodes.is_empty() {
+        return Present { mkfs_help, ..Present::default() };
+    }
+    let (overwritten, contents) =
+        signatures().into_iter().partition(|one| nodes.values().any(|node| *node == one.disk));
+    Present {
+        nodes,
+        cards: cards(interrupt),
+        contents,
+        overwritten,
+        has_secure_boot: capture::boot_now(interrupt).secure_boot == Some(true),
+        mkfs_help,
+    }
+}
+
+fn output(invocation: Invocation) -> String {
+    invocation
+        .variable("PATH", PATH)
+        .within(TIME_LIMIT)
+        .run(Input::Nothing, None)
+        .map(|finished| finished.text())
+        .unwrap_or_default()
+}
+
+/// What the disks and their partitions hold.
+pub fn signatures() -> Vec<Signature> {
+    let mut all = Vec::new();
+    for disk in disk::disks().unwrap_or_default() {
+        let nodes = [&disk.name].into_iter().chain(&disk.partitions).map(|name| format!("/dev/{name}"));
+        let words = ["-c", "/dev/null", "-o", "export"].map(str::to_owned).into_iter().chain(nodes);
+        let found = parse_blkid(&output(Invocation::new("blkid", words))).into_values();
+        all.extend(found.filter_map(|mut tags| {
+            Some(Signature {
+                disk: disk.path.clone(),
+                serial: disk.serial.clone(),
+                uuid: tags.remove("UUID")?,
+            })
+        }));
+    }
+    all
+}
+
+/// The network cards in the order of their slots. Those on USB come last: a server's management controller is one, and has a link.
+pub fn cards(interrupt: &Interrupt) -> Vec<Card> {
+    let network = capture::network_in_brief(interrupt);
+    let card = |dir: &Path| {
+        let read = |name: &str| fs::read_to_string(dir.join(name)).ok().map(|text| text.trim().to_owned());
+        let last = |path: &Path| Some(path.file_name()?.to_str()?.to_owned());
+        let device =
+            dir.join("device").canonicalize().ok().filter(|_| read("type").as_deref() == Some("1"))?;
+        let card = Card {
+            name: last(dir)?,
+            mac: read("bonding_slave/perm_hwaddr").or_else(|| read("address"))?,
+            driver: device.join("driver").read_link().ok().and_then(|path| last(&path)),
+            has_link: read("carrier").map(|state| state == "1"),
+            subnets: network.subnets(&last(dir)?),
+        };
+        Some(((device.to_string_lossy().contains("/usb"), device, card.name.clone()), card))
+    };
+    let mut all: Vec<_> = fs::read_dir("/sys/class/net")
+        .into_iter()
+        .flatten()
+        .flatten()
+        .filter_map(|entry| card(&entry.path()))
+        .collect();
+    all.sort_by(|(one, _), (other, _)| one.cmp(other));
+    all.into_iter().map(|(_, card)| card).collect()
+}

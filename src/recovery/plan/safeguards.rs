@@ -1,0 +1,73 @@
+//! What every plan and every load of a database must be told before it writes.
+//!
+//! Safeguards are no part of a built plan. They describe the machine and the keys at the time of the run, so
+//! a plan that was built before a key was removed, or by an older program, is held to them too.
+
+use std::sync::Arc;
+
+use engine::repo::read::IndexedRepository;
+use engine::repo::snapshot::Snapshot;
+use engine::restore::guard::Protected;
+use engine::restore::guard::trust::{Consent, Trust};
+use machine::action::Stage;
+
+use crate::plan::artefact::Files;
+use crate::plan::surroundings::Passwords;
+
+#[derive(Clone, Debug)]
+pub struct Safeguards {
+    pub protected: Protected,
+    /// True if the user vouches for snapshots whose key has been removed.
+    pub trusts_removed_keys: bool,
+    pub passwords: Arc<dyn Passwords>,
+}
+
+impl Safeguards {
+    /// The trust in `snapshot`, where a plan says nothing of it.
+    pub fn trust<'a>(&self, indexed: &'a IndexedRepository, snapshot: &'a Snapshot) -> Trust<'a> {
+        self.trust_files(indexed, snapshot, &Files::default())
+    }
+
+    /// Refuses, with the reason, a `deed` that gives the author of `snapshot` power over this machine, unless
+    /// the author is trusted.
+    pub fn admit_author(
+        &self,
+        indexed: &IndexedRepository,
+        snapshot: &Snapshot,
+        deed: &str,
+    ) -> Result<(), String> {
+        if !self.trust(indexed, snapshot).withheld().is_of_key() {
+            return Ok(());
+        }
+        let removed =
+            format!("the repository no longer has the key that signed snapshot {}", snapshot.id.short());
+        Err(format!("{removed}, and {deed}; --trusted allows that"))
+    }
+
+    /// The trust in `snapshot` for restoring `files`. What the plan says comes first.
+    pub fn trust_files<'a>(
+        &self,
+        indexed: &'a IndexedRepository,
+        snapshot: &'a Snapshot,
+        files: &Files,
+    ) -> Trust<'a> {
+        let answer = |allowed: Option<bool>| {
+            if files.untrusted { Some(false) } else { allowed.or(self.trusts_removed_keys.then_some(true)) }
+        };
+        let consent =
+            Consent { privileges: answer(files.allow_setuid), devices: answer(files.allow_devices) };
+        Trust::of(indexed.repository(), snapshot, consent)
+    }
+}
+
+/// What the actions of `stage` let the snapshot's author do, if they need trust. Dumps are judged by their
+/// loader.
+pub fn power_of(stage: Stage) -> Option<&'static str> {
+    match stage {
+        Stage::Users => Some("its author chose the accounts that the plan creates"),
+        Stage::Packages => Some("its author chose the packages that the plan installs"),
+        Stage::Services => Some("its author chose the services that the plan enables"),
+        Stage::Boot => Some("making it boot runs its programs"),
+        Stage::Disks | Stage::FileSystems | Stage::Files | Stage::Databases | Stage::Custom => None,
+    }
+}

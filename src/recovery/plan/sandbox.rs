@@ -1,0 +1,220 @@
+//! Sandboxes: a separate directory or image, isolated commands, and a verified removal.
+//!
+//! The restore itself writes files beneath the root, and never follows a link out of it. Commands run in
+//! namespaces that a holder process keeps open: they have their own loopback network, see no other processes,
+//! and can write only below the root. `/run`, the temporary directories and `/dev` are replaced with fresh
+//! ones, so that the sockets of the host's services are unreachable. When the run ends, even in a crash, the
+//! holder's stdin closes. The holder then exits, and the kernel kills everything in its namespaces.
+//!
+//! This guards against mistakes and stray connections, not against malicious programs that run as root.
+
+use std::collections::BTreeSet;
+use std::io::{self, BufRead as _, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::{Child, ChildStdin, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use engine::sys::disk::disks;
+use engine::sys::mounts::Mounts;
+use engine::sys::target::Target as TargetRoot;
+use engine::sys::{namespace, process};
+use machine::action::{Action, CommandLine, Stage};
+use machine::script;
+use serde::Serialize;
+
+use crate::plan::artefact::{Image, Target};
+use crate::plan::error::PlanError;
+
+/// The component whose steps create a sandbox.
+pub const COMPONENT: &str = "sandbox";
+
+/// A script that sets up the namespaces, prints `ready`, and waits until its stdin closes. Its arguments are
+/// temporary directories that stay readable.
+const HOLD: &str = script!("sandbox/hold.sh");
+/// A shell test that the file system mounted at `$0` is the image `$1` and not something else.
+const MOUNTED: &str = script!("sandbox/mounted.sh").trim_ascii();
+/// How long to wait for the namespaces to shut down.
+const WAIT_MAX: Duration = Duration::from_secs(30);
+/// Capabilities that commands in a sandbox never have, not even as root.
+const WITHOUT: &str = "-mknod,-sys_rawio,-sys_module,-sys_boot,-sys_time,-syslog,-mac_admin,-audit_control";
+
+/// The namespaces in which commands run. They are destroyed on drop.
+#[derive(Debug)]
+pub struct Confinement {
+    holder: Child,
+    /// The holder's stdin, which closes when this process exits, for whatever reason.
+    _stdin: ChildStdin,
+    /// The process whose namespaces are entered.
+    inside: u32,
+}
+
+/// What the programs in `dir` need of their installation, as far as a sandbox would hide it.
+fn hidden_parts(dir: &str) -> Vec<PathBuf> {
+    let dir = Path::new(dir);
+    let mut parts = Vec::from(["lib", "lib64", "share"].map(|name| dir.with_file_name(name)));
+    parts.push(dir.to_owned());
+    let is_below = |part: &Path, top: &str| part.parent().is_some_and(|above| above.starts_with(top));
+    parts.retain(|part| (is_below(part, "/tmp") || is_below(part, "/var/tmp")) && part.is_dir());
+    parts
+}
+
+impl Confinement {
+    /// Creates namespaces in which only `root` can be written and nothing outside can be reached. The
+    /// directories of `programs` can be read, also if they were installed in a temporary directory.
+    pub fn start<'p>(root: &str, programs: impl Iterator<Item = &'p str>) -> Result<Self, PlanError> {
+        let failed = |what: String| PlanError::Sandbox {
+            what: format!("cannot isolate commands: {what}; this needs root and util-linux"),
+        };
+        let words = ["--mount", "--net", "--pid", "--uts", "--ipc", "--fork", "--kill-child"];
+        let mut command = Command::new("unshare");
+        command.args(words).args(["--propagation", "private", "--", "/bin/sh", "-c", HOLD, "sh"]);
+        command.args(programs.flat_map(hidden_parts).collect::<BTreeSet<_>>());
+        command.env_clear().env("PATH", machine::programs::PATH).env("ROOT", root);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut holder = command.spawn().map_err(|error| failed(format!("unshare: {error}")))?;
+        let (Some(stdin), Some(stdout)) = (holder.stdin.take(), holder.stdout.take()) else {
+            return Err(failed("it has no pipes".into()));
+        };
+        let mut line = String::new();
+        let read = BufReader::new(stdout).read_line(&mut line);
+        if read.is_err() || line.trim() != "ready" {
+            let mut first_line = String::new();
+            // The holder failed to start. Collecting its error message is best effort.
+            let _ = holder.kill();
+            if let Some(mut stderr) = holder.stderr.take() {
+                let _ = io::Read::read_to_string(&mut stderr, &mut first_line);
+            }
+            let _ = holder.wait();
+            return Err(failed(first_line.trim().to_owned()));
+        }
+        let children = format!("/proc/{0}/task/{0}/children", holder.id());
+        let inside = std::fs::read_to_string(children).ok().and_then(|text| text.trim().parse().ok());
+        let inside = inside.ok_or_else(|| failed("its process is not found".into()))?;
+        let confinement = Self { holder, _stdin: stdin, inside };
+        let raise = move || namespace::enter_network(inside).and_then(|()| namespace::raise_loopback());
+        let raised =
+            std::thread::spawn(raise).join().map_err(|_| failed("its network cannot be entered".into()))?;
+        raised.map(|()| confinement).map_err(|error| failed(format!("{error}: {}", error.source)))
+    }
+
+    /// The prefix that runs a command in the sandbox. With `chroot`, it also mounts `/dev`, `/proc` etc.
+    pub fn enter(&self, chroot: Option<&str>) -> Vec<String> {
+        let inside = self.inside.to_string();
+        let mut words = vec!["nsenter", "--target", &inside];
+        words.extend(["--mount", "--net", "--pid", "--uts", "--ipc", "--wd=/", "--"]);
+        let mut words: Vec<String> = words.into_iter().map(str::to_owned).collect();
+        if let Some(root) = chroot {
+            let script = script!("sandbox/bind.sh");
+            words.extend(["/bin/sh", "-c", script, root].map(str::to_owned));
+        }
+        words.extend(["setpriv".to_owned(), format!("--bounding-set={WITHOUT}"), "--".to_owned()]);
+        words
+    }
+
+    /// The PID of a process in the sandbox's network namespace.
+    pub fn network(&self) -> u32 {
+        self.inside
+    }
+
+    /// Kills every process in the sandbox; returns whether that succeeded.
+    pub fn end(mut self) -> bool {
+        let inside = self.inside;
+        // Killing the holder kills the namespace's PID 1, and the kernel then kills the rest.
+        let _ = self.holder.kill();
+        let _ = self.holder.wait();
+        let begun = Instant::now();
+        while process::is_alive(inside) && begun.elapsed() < WAIT_MAX {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        !process::is_alive(inside)
+    }
+}
+
+/// The actions that create an image's file system and mount it at the root.
+pub fn image_actions(image: &Image, root: &str) -> Vec<Action> {
+    let size = image.size_bytes.to_string();
+    let make = Action::new(
+        "mkfs:sandbox",
+        format!("make a file system in {}", image.path),
+        Stage::FileSystems,
+        vec![
+            CommandLine::new(["truncate", "--size", &size, "--", &image.path]),
+            CommandLine::new(["mkfs.ext4", "-q", "-F", "-m", "0", "-E", "lazy_itable_init=1", &image.path]),
+        ],
+    );
+    let mut mount = Action::new(
+        "mount:sandbox",
+        format!("mount it at {root}"),
+        Stage::FileSystems,
+        vec![
+            CommandLine::new(["mkdir", "-p", "--", root]),
+            CommandLine::new(["mount", "-o", "loop,nodev", "--", &image.path, root]),
+            CommandLine::new(["rmdir", "--", &format!("{root}/lost+found")]).accepts(&[1]),
+        ],
+    );
+    mount.volatile = true;
+    let words = |script: String| CommandLine::new(["sh", "-c", &script, root, &image.path]);
+    mount.check = Some(machine::action::Check::Succeeds(words(MOUNTED.to_owned())));
+    mount.release = vec![words(format!("if {MOUNTED}; then umount -- \"$0\"; fi"))];
+    mount.needs = vec![make.id.clone()];
+    vec![make, mount]
+}
+
+/// The result of removing a sandbox. Part of `lifeboat.plan-run/1`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, serde::Deserialize)]
+pub struct Removal {
+    /// Resources that were verified to be gone.
+    pub verified: Vec<String>,
+    /// Resources that still exist.
+    pub left: Vec<String>,
+}
+
+/// Removes the sandbox at `target`, and verifies that it is gone. `was_there` means that its empty root
+/// existed before, and is kept; `ended` means that all programs in it have ended.
+pub fn remove(target: &Target, was_there: bool, ended: Option<bool>) -> Removal {
+    let mut removal = Removal::default();
+    let mut see =
+        |what: String, gone: bool| if gone { removal.verified.push(what) } else { removal.left.push(what) };
+    if let Some(ended) = ended {
+        see("its processes and network".into(), ended);
+    }
+    let root = Path::new(&target.root);
+    // Never delete inside a mount, which is not ours. If mounts cannot be listed, assume there is one.
+    let is_free = Mounts::of_system().is_ok_and(|mounts| mounts.at_or_below(root).is_empty());
+    see(format!("mounts at {}", target.root), is_free);
+    if is_free {
+        let error = remove_directory(root, was_there).err();
+        let empty = std::fs::read_dir(root).map_or(true, |mut entries| entries.next().is_none());
+        let gone = if was_there { empty } else { !root.exists() };
+        let why = error.map(|error| format!(": {error}")).unwrap_or_default();
+        see(format!("{}{why}", target.root), gone);
+    }
+    if let Some(image) = &target.image {
+        let file = PathBuf::from(&image.path);
+        let attached = disks().map_or(true, |all| all.iter().any(|disk| disk.is_backed_by(&file)));
+        see(format!("the loop device of {}", image.path), !attached);
+        if !attached && is_free {
+            // Ignore the error: the next line checks whether the file is gone.
+            let _ = std::fs::remove_file(&file);
+            see(image.path.clone(), !file.exists());
+        }
+    }
+    removal
+}
+
+fn remove_directory(root: &Path, keep: bool) -> io::Result<()> {
+    let other =
+        |error: engine::sys::error::SysError| io::Error::other(engine::base::error_kind::chain(&error));
+    let (Some(parent), Some(name)) = (root.parent(), root.file_name()) else {
+        return Err(io::Error::other("it is the root directory"));
+    };
+    if !keep {
+        let parent = TargetRoot::open(parent).map_err(other)?;
+        return parent.root().remove_tree(name.as_encoded_bytes()).map_err(other);
+    }
+    let directory = TargetRoot::open(root).map_err(other)?;
+    for entry in std::fs::read_dir(root)? {
+        directory.root().remove_tree(entry?.file_name().as_encoded_bytes()).map_err(other)?;
+    }
+    Ok(())
+}

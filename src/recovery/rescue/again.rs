@@ -1,0 +1,225 @@
+//! Takes up the dumps that earlier rescues have loaded into servers, wholly or in part.
+//!
+//! A database that was restored completely may be in use by now, so it is only compared. The rest of an
+//! unfinished dump is loaded. Whatever a server lacks in the end is named.
+
+use std::collections::BTreeSet;
+
+use database::error::LoadError;
+use database::load::{Presence, actions, presence};
+use database::restore::Target;
+use engine::base::error_kind::chain;
+use engine::repo::snapshot::attachment::Attachment;
+use engine::repo::snapshot::{Snapshot, listing};
+use machine::action::Action;
+use machine::action::task::{Cause, Task};
+
+use crate::plan::apply::record::RunRecord;
+use crate::plan::artefact::Plan;
+use crate::plan::build::databases::read_manifest;
+use crate::plan::error::PlanError;
+use crate::plan::files::reading;
+use crate::plan::load::{Loaded, Loader};
+use crate::plan::surroundings::Inherited;
+use crate::rescue::context::Context;
+use crate::rescue::error::RescueError;
+use crate::rescue::judge::{Attempt, by_dump, left_out};
+use crate::rescue::record::{Finding, Problem, Rehearsal, Verdict, check_of};
+use crate::rescue::state::{Loads, Restored, loaded, partly_loaded};
+
+/// The databases of unfinished dumps in `snapshots` that need no loading: an earlier rescue has restored
+/// them, and they are not known to be gone.
+pub fn restored(context: &Context<'_>, snapshots: &[&Snapshot]) -> Restored {
+    let mut restored = partly_loaded(context.scratch);
+    restored.retain(|(id, name), databases| {
+        let mut parts = snapshots.iter().filter(|snapshot| snapshot.id == *id);
+        let Some(server) = parts.find_map(|snapshot| Server::of(context, snapshot, name)) else {
+            return false;
+        };
+        // The server may be one that the plan starts.
+        for (one, is_there) in server.presence().unwrap_or_default() {
+            if !is_there {
+                databases.remove(&one.database);
+            }
+        }
+        !databases.is_empty()
+    });
+    restored
+}
+
+/// Completes the results of `jobs` with the databases that the run of `plan` found or left in servers.
+/// Returns what is loaded by now.
+pub fn take_up(
+    context: &Context<'_>,
+    (plan, record): (&Plan, &RunRecord),
+    restored: &Restored,
+    jobs: &mut [Rehearsal],
+) -> Result<Loads, RescueError> {
+    let (whole, repository) = (loaded(context.scratch), context.indexed.repository());
+    let mut loads = Loads::default();
+    for (key, steps) in by_dump(plan, record) {
+        let (id, name) = &key;
+        let Some(begin) = steps.iter().find(|one| *one.task == Task::Begin) else { continue };
+        let Some(job) = jobs.iter_mut().find(|job| job.uses(*id)) else { continue };
+        let snapshot = listing::find(repository.client(), repository.keyring(), &id.to_string());
+        let snapshot = snapshot.map_err(PlanError::Snapshot)?;
+        let Some(server) = Server::of(context, &snapshot, name) else { continue };
+        let before = restored.get(&key).cloned().unwrap_or_default();
+        if begin.record.cause == Some(Cause::Exists) && before.is_empty() && whole.contains(&key) {
+            job.findings
+                .retain(|one| !(one.is_about(name) && matches!(one.problem, Problem::Occupied { .. })));
+            job.not_compared.retain(|what| *what != check_of(name));
+            server.compare(&before, true, job);
+        } else if begin.record.cause == Some(Cause::Exists) {
+            server.note_occupied(&before, whole.iter().any(|(_, other)| other == name), job);
+        } else if begin.record.is_done() {
+            let is_done = steps.iter().all(|one| one.record.is_done());
+            if !before.is_empty() {
+                server.compare(&before, is_done && !steps.iter().any(|one| one.task.compares()), job);
+            }
+            // A server cannot refuse a second load of the databases that every server has.
+            if is_done && presence(server.dump, &Target::default()).iter().any(|one| !one.is_common) {
+                loads.whole.insert(key.clone());
+            } else {
+                loads.partly.insert(key.clone(), &before | &finished(&steps));
+            }
+        }
+    }
+    if context.interrupt.is_set() { Err(PlanError::Interrupted.into()) } else { Ok(loads) }
+}
+
+/// The databases all of whose `steps` are done.
+fn finished(steps: &[Attempt<'_>]) -> BTreeSet<String> {
+    let of = |is_done: bool| -> BTreeSet<String> {
+        let own = steps.iter().filter(|one| one.record.is_done() == is_done);
+        own.filter_map(|one| one.task.database()).map(str::to_owned).collect()
+    };
+    &of(true) - &of(false)
+}
+
+/// The result of comparing loaded databases again.
+#[derive(Default)]
+struct Compared {
+    /// Databases that the server does not have.
+    absent: Vec<String>,
+    lacks_table: bool,
+    differs: bool,
+    /// Whether the rows were compared rather than just counted.
+    has_rows: bool,
+    rows: u64,
+}
+
+/// The server that a dump is loaded into. Nothing here changes it.
+struct Server<'a> {
+    context: &'a Context<'a>,
+    snapshot: &'a Snapshot,
+    dump: &'a Attachment,
+}
+
+impl<'a> Server<'a> {
+    fn of(context: &'a Context<'a>, snapshot: &'a Snapshot, name: &str) -> Option<Self> {
+        Some(Self { context, snapshot, dump: snapshot.attachments.iter().find(|dump| dump.name == name)? })
+    }
+
+    fn run(&self, action: &Action) -> Result<Loaded, LoadError> {
+        let reading = reading(self.context.indexed, self.context.interrupt);
+        let loader = Loader::new(reading, self.snapshot, self.context.safeguards);
+        loader.execute(action, &Inherited::default())
+    }
+
+    /// Each database of the dump, and whether the server has it.
+    fn presence(&self) -> Result<Vec<(Presence, bool)>, String> {
+        let ask = |one: Presence| self.run(&one.action).map(|found| (one, found == Loaded::Before));
+        presence(self.dump, &Target::default())
+            .into_iter()
+            .map(ask)
+            .collect::<Result<_, _>>()
+            .map_err(|error| error.why)
+    }
+
+    /// Names the databases that keep the dump from being loaded, and those that are missing because of that.
+    fn note_occupied(&self, restored: &BTreeSet<String>, is_known: bool, job: &mut Rehearsal) {
+        let Ok(all) = self.presence() else { return };
+        let names = |wanted: bool| -> Vec<String> {
+            let own = all.iter().filter(|(one, _)| !one.is_common && !restored.contains(&one.database));
+            own.filter(|(_, is_there)| *is_there == wanted).map(|(one, _)| one.database.clone()).collect()
+        };
+        let (there, lacking) = (names(true).join(", "), names(false));
+        let mut why = format!(
+            "this dump was not loaded, because the server already has {there}, which may have newer data; \
+             nothing there was changed"
+        );
+        why.extend(is_known.then_some(" (an earlier rescue loaded a dump with this name)"));
+        why.extend((!lacking.is_empty()).then(|| format!("; the server lacks {}", lacking.join(", "))));
+        for finding in &mut job.findings {
+            if let Problem::Occupied { snapshot, absent } = &mut finding.problem
+                && *snapshot == self.snapshot.id
+                && finding.what == self.dump.name
+            {
+                (finding.why, *absent) = (why.clone(), lacking.clone());
+            }
+        }
+    }
+
+    /// Compares the databases `only`, or all if that is empty, and adds the result to `job`. `is_all` says
+    /// that nothing else of the dump was compared in this run.
+    fn compare(&self, only: &BTreeSet<String>, is_all: bool, job: &mut Rehearsal) {
+        let check = check_of(&self.dump.name);
+        let (why, problem) = match self.compared(only) {
+            Err(why) => (format!("cannot be compared again: {why}"), Problem::Unconfirmed),
+            Ok(Compared { absent: databases, .. }) if !databases.is_empty() => {
+                let verb = if databases.len() == 1 { "is" } else { "are" };
+                let why = format!("{} {verb} now missing", databases.join(", "));
+                (why, Problem::Absent { snapshot: self.snapshot.id, databases })
+            }
+            // Only the users know whether the table was dropped on purpose or lost.
+            Ok(again) if again.lacks_table => {
+                let why = "a table of the dump is now missing; the database is left unchanged";
+                (why.to_owned(), Problem::Unconfirmed)
+            }
+            // The databases were complete when loaded, so the differences are later changes.
+            Ok(again) if again.differs => return job.leave(check),
+            Ok(again) => {
+                job.not_compared.extend(is_all.then(|| left_out(&check, again.has_rows)));
+                job.compared.databases += u64::from(is_all);
+                job.compared.rows += again.rows;
+                let part = if only.is_empty() { "" } else { "a part of " };
+                let note = format!("{part}{check} of {} was loaded before, and compared again", job.name);
+                return self.context.operator.note(&note);
+            }
+        };
+        if !job.not_compared.contains(&check) {
+            job.not_compared.push(check);
+        }
+        let why = format!("it was loaded before, and {why}");
+        job.add(Finding::of_dump(Verdict::Partial, &self.dump.name, why).because(problem));
+    }
+
+    fn compared(&self, only: &BTreeSet<String>) -> Result<Compared, String> {
+        let is_wanted = |one: &Presence| !one.is_common && (only.is_empty() || only.contains(&one.database));
+        let absent = self.presence()?.into_iter().filter(|(one, is_there)| !is_there && is_wanted(one));
+        let mut again =
+            Compared { absent: absent.map(|(one, _)| one.database).collect(), ..Compared::default() };
+        if !again.absent.is_empty() {
+            return Ok(again);
+        }
+        let reading = reading(self.context.indexed, self.context.interrupt);
+        let manifest = read_manifest(&reading, self.snapshot, self.dump).map_err(|error| chain(&error))?;
+        let (databases, snapshot) = (only.iter().cloned().collect(), self.snapshot.id.short());
+        let target = Target { resumes: true, databases, snapshot, ..Target::default() };
+        for action in actions(self.dump, manifest.as_ref(), &target).map_err(|error| chain(&error))? {
+            if !action.task().is_some_and(Task::compares) {
+                continue;
+            }
+            again.has_rows |= action.compares_contents();
+            again.rows += action.rows.unwrap_or(0);
+            let Err(error) = self.run(&action) else { continue };
+            match error.cause {
+                Some(Cause::TableAbsent) => again.lacks_table = true,
+                Some(Cause::Differs) => again.differs = true,
+                _ => return Err(error.why),
+            }
+        }
+        Ok(again)
+    }
+}

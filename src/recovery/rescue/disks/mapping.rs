@@ -1,0 +1,164 @@
+//! Decides which new disk takes the place of which old one, and reads what the user says about cards.
+
+use std::path::Path;
+
+use engine::sys::file::absolute;
+use engine::text::format::size;
+use machine::action::DiskIdentity;
+use machine::model::SystemState;
+use machine::model::storage::{Device, DeviceKind, Disk};
+use machine::rebuild::bare_metal::identity_of;
+use machine::rebuild::hardware::Card;
+
+use crate::plan::file::model::{DiskFile, DiskName, InterfaceFile};
+use crate::plan::init::is_own;
+use crate::rescue::error::RescueError;
+
+/// Stands for the disks that the user picks from a list.
+pub const ASK: &str = "ask";
+
+/// The disks that belong to the machine; those with `/` come first.
+pub fn own(state: &SystemState) -> Vec<(&Device, &Disk)> {
+    let storage = &state.storage;
+    let root =
+        storage.mounts.iter().rfind(|mount| mount.target == "/").and_then(|mount| mount.device.as_ref());
+    let below_root = root.map(|key| storage.disks_below(key)).unwrap_or_default();
+    let mut disks = Vec::new();
+    for device in storage.devices.iter().filter(|device| is_own(state, &device.key)) {
+        if let DeviceKind::Disk(disk) = &device.kind {
+            disks.push((device, disk));
+        }
+    }
+    disks.sort_by_key(|(device, _)| !below_root.contains(&device.key));
+    disks
+}
+
+/// Reads `[OLD=]NEW`, and spells it so that it means the same in any directory.
+pub fn spell(typed: &str) -> Result<String, String> {
+    if typed == ASK {
+        return Ok(ASK.into());
+    }
+    let (old, new) = split(typed);
+    let new = match new.split_once(':') {
+        Some(("image", "")) => return Err("an image is named as image:FILE".into()),
+        Some(("image", file)) => format!("image:{}", absolute(Path::new(file)).display()),
+        Some(("serial" | "wwn" | "path", _)) => new.to_owned(),
+        _ if new.starts_with("/dev/") => new.to_owned(),
+        _ if new.contains('/') => return Err(format!("for a file, write image:{new}")),
+        _ => format!("serial:{new}"),
+    };
+    DiskName::parse(&new)?;
+    Ok(old.map(|old| format!("{old}={new}")).unwrap_or(new))
+}
+
+fn split(typed: &str) -> (Option<&str>, &str) {
+    match typed.split_once('=').filter(|(old, _)| !old.starts_with("image:")) {
+        Some((old, new)) => (Some(old), new),
+        None => (None, typed),
+    }
+}
+
+/// The mapping for `named` disks as `spell` has them. Those without `OLD=` replace the other old ones in their order.
+pub fn of(
+    state: &SystemState,
+    named: &[String],
+    size_bytes: Option<u64>,
+    wipe: bool,
+) -> Result<Vec<DiskFile>, RescueError> {
+    let mut free = own(state);
+    let known = describe(&free);
+    let mut named: Vec<(Option<&str>, &str)> = named.iter().map(|one| split(one)).collect();
+    named.sort_by_key(|(old, _)| old.is_none());
+    let mut mapped = Vec::new();
+    for (old, new) in named {
+        let is_meant = |(device, disk): &(&Device, &Disk)| {
+            let serial = DiskIdentity { serial: old.map(str::to_owned), ..DiskIdentity::default() };
+            let name = old.and_then(|old| DiskName::parse(old).ok()).unwrap_or(DiskName::Device(serial));
+            old.is_none_or(|old| device.name.strip_prefix("/dev/") == Some(old))
+                || matches!(name, DiskName::Device(name) if name.names(&identity_of(device, disk)))
+        };
+        let Some((device, disk)) = free.iter().position(is_meant).map(|at| free.remove(at)) else {
+            return Err(RescueError::Unfit(format!("{new} has no disk to replace; the machine had {known}")));
+        };
+        let to = DiskName::parse(new).map_err(RescueError::Unfit)?;
+        let size = size_bytes.filter(|_| matches!(to, DiskName::Image(_)));
+        mapped.push(DiskFile { from: DiskName::Device(identity_of(device, disk)), to, size, wipe });
+    }
+    Ok(mapped)
+}
+
+/// Reads `OLD=NEW`, where the new card is a hardware address, or the name of one of those `here`.
+pub fn card(state: &SystemState, typed: &str, here: &[Card]) -> Result<InterfaceFile, RescueError> {
+    let (old, new) = typed.split_once('=').unwrap_or((typed, ""));
+    let had = state.network.interfaces.iter().filter(|one| one.card_address().is_some());
+    let had: Vec<&str> = had.map(|one| one.name.as_str()).collect();
+    let is_address = new.len() == 17
+        && new.split(':').all(|pair| pair.len() == 2 && pair.chars().all(|c| c.is_ascii_hexdigit()));
+    let mac = here
+        .iter()
+        .find(|one| one.name == new)
+        .map(|one| one.mac.clone())
+        .or(is_address.then(|| new.to_lowercase()));
+    mac.filter(|_| had.contains(&old)).map(|mac| InterfaceFile { name: old.into(), mac }).ok_or_else(|| {
+        let has: String = here.iter().map(|one| format!(", or {}", one.name)).collect();
+        RescueError::Unfit(format!(
+            "--card {typed} is not OLD=NEW: the old cards are [{}]; a new one is a hardware address{has}",
+            had.join(", ")
+        ))
+    })
+}
+
+fn describe(disks: &[(&Device, &Disk)]) -> String {
+    let one = |(device, disk): &(&Device, &Disk)| {
+        format!("{} ({})", identity_of(device, disk), size(device.size_bytes))
+    };
+    if disks.is_empty() {
+        "none that its backup knows".into()
+    } else {
+        disks.iter().map(one).collect::<Vec<_>>().join("; ")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use machine::model::storage::mounts::Mount;
+
+    use super::*;
+
+    fn mapped(typed: &[&str]) -> Result<Vec<String>, String> {
+        let mut state = SystemState::default();
+        for (name, point) in [("sda", "/srv"), ("sdb", "/"), ("sdc", "/mnt/backup")] {
+            let kind = DeviceKind::Disk(Disk { serial: Some(name.to_uppercase()), ..Disk::default() });
+            state.storage.devices.push(Device {
+                key: name.into(),
+                name: format!("/dev/{name}"),
+                kind,
+                ..Device::default()
+            });
+            state.storage.mounts.push(Mount {
+                target: point.into(),
+                device: Some(name.into()),
+                ..Mount::default()
+            });
+        }
+        let named: Vec<String> = typed.iter().map(|one| spell(one)).collect::<Result<_, _>>()?;
+        let disks = of(&state, &named, None, false).map_err(|error| error.to_string())?;
+        Ok(disks.iter().map(|disk| format!("{} {}", disk.from.written(), disk.to.written())).collect())
+    }
+
+    #[test]
+    fn the_first_disk_replaces_that_of_the_root_unless_the_old_one_is_named() {
+        assert_eq!(
+            mapped(&["N1", "/dev/vdb"]).unwrap(),
+            ["serial:SDB serial:N1", "serial:SDA path:/dev/vdb"]
+        );
+        for old in ["sdb", "/dev/sdb", "SDB", "serial:SDB"] {
+            let found = mapped(&["image:/a=b", &format!("{old}=wwn:5")]).unwrap();
+            assert_eq!(found, ["serial:SDB wwn:5", "serial:SDA image:/a=b"]);
+        }
+        for typed in [&["a", "b", "c"][..], &["sdc=a"], &["sda=a", "sda=b"]] {
+            assert!(mapped(typed).unwrap_err().contains("has no disk to replace"), "{typed:?}");
+        }
+        assert!(mapped(&["out/disk.img"]).unwrap_err().contains("image:out/disk.img"));
+    }
+}

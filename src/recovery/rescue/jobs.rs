@@ -1,0 +1,242 @@
+//! Selects the snapshots from which a job is restored: the newest, plus earlier ones for any sources and
+//! dumps that it lacks. So if a disk was not mounted last night, only that disk falls back to an older
+//! snapshot.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::slice;
+
+use database::engines;
+use engine::base::time::Timestamp;
+use engine::browse::reading::Reading;
+use engine::filter::Patterns;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::{Attachment, KIND_DATABASE, KIND_SYSTEM, dumps_in_instant};
+use engine::repo::snapshot::choose::{SnapshotList, series};
+use engine::sys::error::show_path;
+use engine::sys::exact_path::bytes_of;
+use engine::text::{escape, format};
+use machine::container::record::KIND as KIND_PROJECT;
+
+use crate::plan::forecast::Lost;
+use crate::rescue::file::kept_here;
+use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Tested, Verdict};
+use crate::rescue::servers::inside;
+use crate::rescue::whole::{has_data, name_of, note_incomplete, of_nothing};
+
+/// A job to be restored.
+pub struct Job<'a> {
+    pub newest: &'a Snapshot,
+    /// The snapshots to use, oldest first, each trimmed to the sources and dumps restored from it.
+    pub parts: Vec<Snapshot>,
+    /// All earlier snapshots, newest first.
+    pub older: Vec<&'a Snapshot>,
+    /// Empty mount points below the sources of `parts`, which are not restored from those snapshots.
+    pub gaps: Vec<Lost>,
+    /// Sources that no snapshot has.
+    lost: BTreeSet<PathBuf>,
+    /// Dumps that no snapshot has.
+    lost_dumps: Vec<MissingDump>,
+    /// Dumps that failed, of databases that the files have.
+    failed_dumps: Vec<MissingDump>,
+    /// Missing disks that are not restored because an installed system keeps its own files there.
+    spared: Vec<PathBuf>,
+    /// Dumps that are skipped because they would overwrite another dump's databases.
+    clashes: Vec<MissingDump>,
+}
+
+/// The name of a dump, and why it is not restored.
+type MissingDump = (String, String);
+
+/// The jobs whose newest snapshot `is_wanted`.
+pub fn jobs<'a>(
+    snapshot_list: &'a SnapshotList,
+    reading: &Reading<'_>,
+    now: Timestamp,
+    is_wanted: impl Fn(&Snapshot) -> bool,
+) -> Vec<Job<'a>> {
+    snapshot_list
+        .newest_of_each(now)
+        .into_iter()
+        .filter(|newest| is_wanted(newest))
+        .map(|newest| Job::of(newest, snapshot_list, reading))
+        .collect()
+}
+
+/// Skips a dump if an earlier one in `jobs` loads a database of the same name into the same server.
+pub fn keep_apart<'a: 'j, 'j>(jobs: impl Iterator<Item = &'j mut Job<'a>>) {
+    let mut taken: BTreeMap<Vec<String>, String> = BTreeMap::new();
+    for Job { newest, parts, clashes, .. } in jobs {
+        let job = name_of(newest);
+        for part in parts {
+            part.attachments.retain(|dump| {
+                let places = places(dump);
+                let clash = places.iter().find_map(|place| Some((place.last()?, taken.get(place)?)));
+                if let Some((database, other)) = clash {
+                    let why = format!(
+                        "{other} has a database {database} for the same server, and comes first; it can be \
+                         loaded into another server, with `--to`"
+                    );
+                    clashes.push((dump.name.clone(), why));
+                    return false;
+                }
+                taken.extend(places.into_iter().map(|place| (place, job.clone())));
+                true
+            });
+        }
+    }
+}
+
+/// The addresses and names of the databases in `dump` that are loaded into a server.
+fn places(dump: &Attachment) -> Vec<Vec<String>> {
+    let Some(server) = engines::server(dump.engine()).map(|server| server.usual().account) else {
+        return Vec::new();
+    };
+    let address = ["host", "socket", "port", "container"]
+        .map(|name| dump.details.get(name).cloned().unwrap_or_default());
+    // What every server has is loaded in place, so it is not a clash.
+    let common = dump.engine().map_or(&[][..], |engine| engines::facts(engine).common);
+    let names = dump.files.iter().filter(|file| file.role == "dump" && !common.contains(&&*file.subject));
+    let place = |name: &String| [&[server.to_owned()], &address[..], slice::from_ref(name)].concat();
+    names.map(|file| place(&file.subject)).collect()
+}
+
+impl<'a> Job<'a> {
+    fn of(newest: &'a Snapshot, snapshot_list: &'a SnapshotList, reading: &Reading<'_>) -> Self {
+        // Damage is reported when the snapshot is restored.
+        let is_bare =
+            |one: &Snapshot, path: &Path| inside(reading, one, path).is_ok_and(|all| all.is_empty());
+        let mut lost: BTreeSet<PathBuf> = newest.missing_paths().into_iter().collect();
+        let faults = newest.attachments.iter().filter_map(|one| Some((one.name.clone(), one.fault.clone()?)));
+        let mut lost_dumps: Vec<MissingDump> = faults.collect();
+        let mut own = newest.clone();
+        // Files of one instant have these databases already, and no dump is of that instant.
+        let instant = dumps_in_instant(&newest.attachments).unwrap_or_default();
+        let is_needed = |name: &String| !instant.contains(&name.as_str());
+        let failed_dumps = lost_dumps.extract_if(.., |(name, _)| !is_needed(name)).collect();
+        own.attachments
+            .retain(|one| one.fault.is_none() && (one.kind != KIND_DATABASE || is_needed(&one.name)));
+        let mut parts = vec![own];
+        let own = snapshot_list.snapshots.iter().rev().filter(|other| series(other) == series(newest));
+        let older: Vec<&Snapshot> = own.skip_while(|other| other.id != newest.id).skip(1).collect();
+        for &other in &older {
+            let (sources, missing) = (other.source_paths(), other.missing_paths());
+            // A snapshot from before a disk was added has no files at its mount point.
+            let has = |path: &&PathBuf| {
+                !is_within(path, &missing)
+                    && (sources.contains(path) || is_within(path, &sources) && !is_bare(other, path))
+            };
+            let found: Vec<PathBuf> = lost.iter().filter(has).cloned().collect();
+            lost.retain(|path| !found.contains(path));
+            lost.extend(missing.into_iter().filter(|path| is_within(path, &found)));
+            let mut part = other.clone();
+            narrow(&mut part, &found);
+            let is_lost = |one: &Attachment| lost_dumps.iter().any(|(name, _)| *name == one.name);
+            part.attachments.retain(|one| one.fault.is_none() && is_lost(one));
+            lost_dumps.retain(|(name, _)| part.attachments.iter().all(|one| one.name != *name));
+            if pieces(&part).next().is_some() {
+                parts.push(part);
+            }
+        }
+        // Files that were written in the place of a missing disk may be newer, so they are restored too.
+        let mut gaps = Vec::new();
+        for part in &mut parts {
+            let (mut sources, mut bare) = (part.source_paths(), part.missing_paths());
+            bare.retain(|path| is_bare(part, path));
+            sources.retain(|source| !bare.contains(source));
+            narrow(part, &sources);
+            gaps.extend(
+                bare.into_iter().filter(|path| is_within(path, &sources)).map(|path| (part.id, path)),
+            );
+        }
+        // If nothing is restored from the newest snapshot, the next one supplies packages and accounts.
+        if let [own, next, ..] = &mut parts[..]
+            && !has_data(own)
+        {
+            let whole = older.iter().filter(|one| one.id == next.id).flat_map(|one| &one.attachments);
+            next.attachments
+                .extend(whole.filter(|one| one.kind == KIND_SYSTEM && one.fault.is_none()).cloned());
+        }
+        parts.reverse();
+        Self {
+            newest,
+            parts,
+            older,
+            gaps,
+            lost,
+            lost_dumps,
+            failed_dumps,
+            spared: Vec::new(),
+            clashes: Vec::new(),
+        }
+    }
+
+    /// Takes no missing disk from an earlier snapshot if an installed system keeps its own files there, as in
+    /// /boot. As a source of that snapshot's part, the disk would count as named by the job.
+    pub fn spare_system(&mut self) {
+        let named = self.newest.source_paths();
+        // The patterns are built in, so they are valid.
+        let rule = Patterns::new(&kept_here(&named)).unwrap_or_default();
+        let is_kept =
+            |path: &Path| is_within(path, &named) && rule.covers(bytes_of(&path.join("any")), 0, false);
+        for part in self.parts.iter_mut().filter(|part| part.id != self.newest.id) {
+            let mut sources = part.source_paths();
+            self.spared.extend(sources.extract_if(.., |path| is_kept(path)));
+            narrow(part, &sources);
+        }
+        self.parts.retain(|part| part.id == self.newest.id || pieces(part).next().is_some());
+    }
+
+    /// The result of the job before anything is restored.
+    pub fn begun(&self) -> Rehearsal {
+        let mut rehearsal = of_nothing(self.newest);
+        for part in self.parts.iter().rev().skip(1) {
+            let (id, host, time) = (part.id, part.host.clone(), part.time);
+            rehearsal.snapshots.push(Tested { id, host, time });
+            let what = pieces(part).cloned().collect::<Vec<_>>().join(", ");
+            let (time, newest) = (format::timestamp(part.time), self.newest.id.short());
+            rehearsal.not_compared.push(format!(
+                "changes to {what} since {time}: the newest snapshot, {newest}, has no complete copy"
+            ));
+        }
+        for path in self.spared.iter().map(escape::path) {
+            let why = "the newest snapshot lacks it, and the installed system keeps its own";
+            rehearsal.not_compared.push(format!("{path}, which was not restored: {why}"));
+        }
+        for path in &self.lost {
+            let why = "no snapshot has a complete copy: it was not there";
+            rehearsal.add(Finding::of_path(Verdict::Partial, path, why));
+        }
+        for (what, why) in &self.lost_dumps {
+            rehearsal.find(Verdict::Partial, FILES, what, format!("no snapshot has a complete copy: {why}"));
+        }
+        for (what, why) in &self.failed_dumps {
+            let why =
+                format!("it comes back from its files, which may be damaged, for its dump has failed: {why}");
+            rehearsal.find(Verdict::Partial, FILES, what, why);
+        }
+        let attachments = self.parts.iter().flat_map(|part| &part.attachments);
+        for dump in attachments.filter(|one| [KIND_DATABASE, KIND_PROJECT].contains(&one.kind.as_str())) {
+            note_incomplete(dump, &mut rehearsal);
+        }
+        for (name, why) in &self.clashes {
+            rehearsal.leave_out(name, why, Problem::Clash);
+        }
+        rehearsal
+    }
+}
+
+/// Makes `paths` the only sources of `part`.
+fn narrow(part: &mut Snapshot, paths: &[PathBuf]) {
+    part.sources = paths.iter().map(|path| show_path(bytes_of(path))).collect();
+}
+
+/// The names of what is restored from `part`, for display.
+fn pieces(part: &Snapshot) -> impl Iterator<Item = &String> {
+    part.sources.iter().chain(part.attachments.iter().map(|one| &one.name))
+}
+
+/// Whether `path` is one of `directories`, or below one.
+fn is_within(path: &Path, directories: &[PathBuf]) -> bool {
+    directories.iter().any(|directory| path.starts_with(directory))
+}

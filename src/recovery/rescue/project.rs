@@ -1,0 +1,380 @@
+//! Brings a compose project back on the running system, as a whole or not at all.
+//!
+//! `start` decides from what this machine has of it. `files` creates its volumes and restores its files. `steps` then has
+//! compose create the containers from the recorded images, loads the dumps that the files do not replace, and starts it.
+//! A drill takes those same steps in a sandbox.
+
+mod components;
+mod files;
+mod sharing;
+pub mod start;
+pub mod steps;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use engine::base::check::{CheckRecord, CheckResult};
+use engine::browse::cat::cat;
+use engine::browse::path::SnapPath;
+use engine::browse::reading::root_of;
+use engine::browse::walk::look_up;
+use engine::repo::snapshot::Snapshot;
+use engine::repo::tree::{Entry, EntryKind};
+use engine::sys::exact_path::bytes_of;
+use machine::container::compose::{PROJECT, listed};
+use machine::container::processes::supervisor;
+use machine::container::record::{Backing, DIRECTORY, FAULTS, FILE_NAME, KIND, RESOLVED_NAME, Record};
+use machine::container::{Runtime, release};
+use machine::model::containers::Container;
+
+use crate::plan::files::reading;
+use crate::rescue::context::Context;
+use crate::rescue::error::RescueError;
+use crate::rescue::project::files::Places;
+use crate::rescue::project::start::{Mark, Start};
+use crate::rescue::project::steps::words;
+use crate::rescue::record::{Finding, Problem, Rehearsal, Verdict};
+
+/// The id of the action that stops a project for `--replace`.
+pub const STOP: &str = "stop";
+
+/// The project of `snapshot`, if it has one and may be run here. Otherwise `job` is told why not.
+pub fn read(
+    context: &Context<'_>,
+    snapshot: &Snapshot,
+    job: &mut Rehearsal,
+) -> Result<Option<Record>, RescueError> {
+    let Some(attachment) = snapshot.attachments.iter().find(|one| one.kind == KIND && one.fault.is_none())
+    else {
+        return Ok(None);
+    };
+    let found = context
+        .safeguards
+        .admit_author(context.indexed, snapshot, "its author chose what the project runs")
+        .and_then(|()| attached(context, snapshot, FILE_NAME))
+        .and_then(|bytes| {
+            serde_json::from_slice(&bytes).map_err(|error| format!("its record cannot be read: {error}"))
+        })
+        .map(|record: Record| record.with_faults(attachment.details.get(FAULTS).map_or("", String::as_str)));
+    Ok(found
+        .inspect_err(|why| {
+            job.find(Verdict::Partial, KIND, &attachment.name, format!("it was not started: {why}"))
+        })
+        .ok())
+}
+
+/// The file `name` of the project's attachment.
+pub fn attached(context: &Context<'_>, snapshot: &Snapshot, name: &str) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    SnapPath::parse(format!("{DIRECTORY}/{name}").as_bytes())
+        .and_then(|path| cat(&reading(context.indexed, context.interrupt), snapshot, &path, &mut bytes))
+        .map_err(|error| error.to_string())?;
+    Ok(bytes)
+}
+
+/// What `snapshot` has at `path`, if that lies in its sources.
+pub fn kind_in(context: &Context<'_>, snapshot: &Snapshot, path: &Path) -> Option<EntryKind> {
+    Some(entry_in(context, snapshot, path)?.map_or(EntryKind::Dir, |entry| entry.kind))
+}
+
+/// Its entry there; the root has none.
+fn entry_in(context: &Context<'_>, snapshot: &Snapshot, path: &Path) -> Option<Option<Entry>> {
+    snapshot.source_paths().iter().find(|source| path.starts_with(source))?;
+    let (reading, path) =
+        (reading(context.indexed, context.interrupt), SnapPath::parse(bytes_of(path)).ok()?);
+    look_up(&reading, &root_of(snapshot).ok()?, &path).ok()
+}
+
+/// Tells `job` of the containers that are not started: those that compose cannot create, and those that did not run at the
+/// backup. Their files are restored.
+pub fn note_unstarted(record: &Record, job: &mut Rehearsal) {
+    for one in
+        record.containers.iter().filter(|one| record.wanted().all(|other| other.service() != one.service()))
+    {
+        let subject = format!("the service {}", one.service());
+        match &one.fault {
+            Some(fault) => {
+                let why = format!("it {fault} before the backup, and is not started; repair or remove it");
+                job.record(CheckRecord::required(subject, CheckResult::not_checked(why)));
+            }
+            None => job.skip(subject, "it did not run at the backup; start it if it should"),
+        }
+    }
+    for name in &record.orphans {
+        let why = "it was not created, because no compose file has its service";
+        job.add(Finding::new(Verdict::Partial, KIND, name, why).because(Problem::Machine));
+    }
+}
+
+/// What a rescue was asked to do with projects.
+#[derive(Clone, Copy)]
+pub struct Wishes {
+    /// Whether data that a project has on this machine may be lost.
+    pub replaces: bool,
+    /// Whether the rescue installs the packages of the lost machine first.
+    pub installs: bool,
+    /// Whether it restores Docker's settings, which say where volumes are kept and images come from.
+    pub configures: bool,
+}
+
+/// A project, and what this machine has of it.
+pub struct Project {
+    record: Record,
+    /// `None` if only the files can be restored.
+    runtime: Option<Runtime>,
+    /// True if the runtime has yet to be installed or configured, so that nothing can be asked of it yet.
+    is_awaited: bool,
+    /// The call of compose for this project; `None` if there is none.
+    compose: Option<Vec<String>>,
+    /// The project's containers on this machine.
+    present: Vec<Container>,
+    /// A compose file with the recorded images of services for which the project's own files name others, and its text.
+    pins: Option<(PathBuf, String)>,
+    /// Files that compose reads unasked, and that were added since the snapshot. They would undo `--replace` at the next start.
+    overrides: BTreeSet<PathBuf>,
+    places: Places,
+    start: Start,
+    mark: Mark,
+}
+
+impl Project {
+    /// Looks at this machine. What cannot be done here becomes a finding of `job`.
+    pub fn here(
+        context: &Context<'_>,
+        mut record: Record,
+        part: &Snapshot,
+        wishes: Wishes,
+        job: &mut Rehearsal,
+    ) -> Self {
+        let mut runtimes = [record.runtime].into_iter().chain(Runtime::ALL);
+        let found = runtimes.find_map(|one| Some((one, one.volume_store()?)));
+        // A Docker that was installed a moment ago runs without the restored settings. One that is in use is not restarted.
+        let is_unused =
+            |runtime: Runtime| runtime.containers(&[]).is_ok_and(|all| all.is_none_or(|all| all.is_empty()));
+        let is_awaited = match &found {
+            Some((runtime, _)) => {
+                wishes.configures
+                    && Path::new("/run/systemd/system").exists()
+                    && !runtime.is_podman()
+                    && is_unused(*runtime)
+            }
+            None => wishes.installs,
+        };
+        let runtime = found.as_ref().map(|(runtime, _)| *runtime).or(is_awaited.then_some(record.runtime));
+        let label = format!("label={PROJECT}={}", record.name);
+        let present =
+            found.as_ref().and_then(|(runtime, _)| runtime.containers(&["--filter", &label]).ok()?);
+        let present = present.unwrap_or_default();
+        // A service that was stopped for the backup, and runs now, must not be down after going back.
+        if wishes.replaces && !record.is_stopped() {
+            for one in record
+                .containers
+                .iter_mut()
+                .filter(|one| ["always", "unless-stopped"].contains(&one.restart.as_str()))
+            {
+                one.is_running |= present.iter().any(|now| now.name == one.name && now.is_running);
+            }
+        }
+        let installed = found.as_ref().and_then(|(runtime, _)| runtime.compose());
+        // It may come with the packages or with the files.
+        let program = installed
+            .unwrap_or_else(|| if wishes.installs { record.compose_program.clone() } else { Vec::new() });
+        let compose = record.compose_call(&program).filter(|_| runtime.is_some());
+        let mark = Mark::of(context.scratch, &record.name, part.id);
+        let resolved = attached(context, part, RESOLVED_NAME).unwrap_or_default();
+        let pins = release::pins(&record, &String::from_utf8_lossy(&resolved));
+        let pins = pins.map(|text| (mark.beside(release::PINS), text));
+        let pinning = pins.iter().flat_map(|(file, _)| words(["-f", &file.to_string_lossy()])).collect();
+        let compose = compose.map(|(directory, call)| {
+            [words(["within", &directory.to_string_lossy()]), call, pinning].concat()
+        });
+        let store = found.map(|(_, store)| store).filter(|_| !is_awaited);
+        if let Some(store) = store.as_ref().filter(|_| wishes.configures && present.is_empty()) {
+            warn_of_other_store(&record, store, job);
+        }
+        let mut places = Places::find(context, &record, part, store.as_deref(), &present);
+        let start = Start::decide(&mark, &record, &present, places.has_data(), wishes.replaces);
+        let mut project = Self {
+            record,
+            runtime,
+            is_awaited,
+            compose,
+            present,
+            pins,
+            overrides: BTreeSet::new(),
+            places: Places::default(),
+            start,
+            mark,
+        };
+        let kept: Vec<Container> = project.present.iter().filter(|one| project.keeps(one)).cloned().collect();
+        if kept.len() < project.present.len() {
+            places = Places::find(context, &project.record, part, store.as_deref(), &kept);
+        }
+        project.places = places;
+        match project.prepare_replacement(context, part, job) {
+            Ok(()) => project.report(job),
+            Err(why) => {
+                project.start = Start::Refuse;
+                job.find(
+                    Verdict::Partial,
+                    KIND,
+                    &project.record.name,
+                    format!("nothing of it was changed: {why}"),
+                );
+            }
+        }
+        project
+    }
+
+    /// For `--replace`, finds what others use too and what was added since the snapshot, and tells `job` of it. Fails if the
+    /// project cannot be replaced whole.
+    fn prepare_replacement(
+        &mut self,
+        context: &Context<'_>,
+        part: &Snapshot,
+        job: &mut Rehearsal,
+    ) -> Result<(), String> {
+        if self.start != Start::Replace {
+            return Ok(());
+        }
+        if let Some(unit) = supervisor(&self.record) {
+            return Err(format!(
+                "{unit} would start it again while its files are restored; run `systemctl stop {unit}`, repeat this, and \
+                 start that unit again"
+            ));
+        }
+        let runtime = self.runtime.filter(|_| !self.is_awaited);
+        let all = runtime.map_or(Ok(None), |runtime| runtime.containers(&[]))?.unwrap_or_default();
+        let spared = self.places.share(context, &self.record, part, &all)?;
+        let tell = |path: &PathBuf| format!("{}, which is shared, and stays as it is", path.display());
+        job.not_compared.extend(spared.iter().map(tell));
+        let mounts = self.present.iter().flat_map(|one| &one.mounts);
+        let added = mounts.filter(|mount| mount.kind == "volume" && self.record.path_of(mount).is_none());
+        let added = added.filter(|mount| mount.source.starts_with(&self.record.name));
+        job.not_compared.extend(added.map(|mount| {
+            format!("the volume {}, which the snapshot lacks, and which stays as it is", mount.source)
+        }));
+        let is_new = |file: &PathBuf| {
+            file.file_stem().is_some_and(|stem| stem.as_encoded_bytes().ends_with(b"compose.override"))
+                && kind_in(context, part, &file.canonicalize().unwrap_or_else(|_| file.clone())).is_none()
+        };
+        self.overrides =
+            self.present.iter().flat_map(|one| listed(one, "config_files")).filter(is_new).collect();
+        let tell = |file: &PathBuf| {
+            format!("{0}, which the snapshot lacks; it is renamed to {0}.replaced", file.display())
+        };
+        job.not_compared.extend(self.overrides.iter().map(tell));
+        Ok(())
+    }
+
+    fn report(&self, job: &mut Rehearsal) {
+        let (record, name) = (&self.record, job.name.clone());
+        match self.start {
+            Start::Refuse => {
+                let why =
+                    "it runs or has data on this machine, which may be newer; nothing of it was changed";
+                return job.add(
+                    Finding::new(Verdict::Partial, KIND, &record.name, why).because(Problem::ProjectHere),
+                );
+            }
+            Start::Leave => job.leave(format!("the project {}", record.name)),
+            Start::Fill | Start::Replace => {}
+        }
+        let mut tell = |what: &str, why: String| job.find(Verdict::Partial, KIND, what, why);
+        if self.runtime.is_none() {
+            let program = record.runtime.program();
+            let why = format!(
+                "only its files are restored, for {program} does not answer; install and start it, and repeat this"
+            );
+            return tell(&record.name, why);
+        }
+        let is_lacking = |one: &&Container| {
+            record.images.is_empty() && self.runtime.is_some_and(|it| it.image_id(&one.image_id).is_none())
+        };
+        let unknown = record.containers.iter().filter(is_lacking).map(|one| {
+            format!(
+                "whether {} is still the release that {} ran: the snapshot has no digest",
+                one.image, one.name
+            )
+        });
+        let unknown: Vec<String> = unknown.collect();
+        for (title, why) in self.places.elsewhere(record, &name) {
+            tell(&title, why);
+        }
+        if !self.can_start() {
+            let has_file = record.directory.is_some() && !record.compose_files.is_empty();
+            let why =
+                if has_file { "compose is not installed" } else { "its compose file was not on the machine" };
+            tell(
+                &record.name,
+                format!("it was not started, because {why}; create its containers, and repeat this"),
+            );
+        }
+        job.not_compared.extend(unknown);
+        if !record.written().is_empty() && self.start != Start::Leave {
+            let why = "a rescue only starts its services; `lifeboat drill` reads their databases";
+            job.skip(format!("the data files of {}", record.name), why);
+        }
+        note_unstarted(record, job);
+    }
+
+    fn can_start(&self) -> bool {
+        self.compose.is_some()
+            || self.record.wanted().all(|one| self.present.iter().any(|has| has.name == one.name))
+    }
+
+    /// Whether the container `one` of this machine is used. Others are removed, and compose creates them again.
+    fn keeps(&self, one: &Container) -> bool {
+        let is_other = |own: &Container| own.name == one.name && own.image_id != one.image_id;
+        match self.start {
+            _ if self.compose.is_none() => true,
+            Start::Replace => false,
+            Start::Fill => one.is_running || !self.record.containers.iter().any(is_other),
+            Start::Leave | Start::Refuse => true,
+        }
+    }
+
+    /// Where the project's own data lie in snapshots. No other job may restore them, for they are of another moment.
+    /// A project that is left alone keeps its compose files and the mounts beside them too.
+    pub fn own_data(&self) -> Vec<PathBuf> {
+        let (record, mut own) = (&self.record, self.places.own.clone());
+        if matches!(self.start, Start::Leave | Start::Refuse) {
+            let is_beside =
+                |path: &PathBuf| record.directory.as_ref().is_some_and(|top| path.starts_with(top));
+            own.extend(record.files().chain(record.mounted().filter(is_beside)));
+        }
+        own
+    }
+
+    /// Whether `path` only happens to lie in one of its folders.
+    pub fn surrounds(&self, path: &Path) -> bool {
+        self.record.surrounds(path)
+    }
+
+    /// Whether the rescue may write the file `path` of this machine, even if it is a database.
+    pub fn overwrites(&self, path: &Path) -> bool {
+        match self.start {
+            Start::Fill => self.places.has_file(&self.record, &self.places.own, path),
+            Start::Replace => self.places.has_file(&self.record, &self.record.written(), path),
+            Start::Leave | Start::Refuse => false,
+        }
+    }
+
+    /// Whether the project's programs are stopped before its files are written.
+    pub fn is_stopped(&self) -> bool {
+        self.start == Start::Replace
+    }
+}
+
+/// Tells `job` if the restored settings will make the runtime look for its volumes elsewhere than in `store`.
+fn warn_of_other_store(record: &Record, store: &Path, job: &mut Rehearsal) {
+    let mut volumes = record.volumes.iter().filter(|saved| saved.volume.backing() == Backing::Runtime);
+    if volumes.any(|saved| !Path::new(&saved.volume.path).starts_with(store)) {
+        let why = format!(
+            "its volumes are restored to {}, but Docker's restored settings may name another place; correct \
+             `data-root` in them before Docker restarts",
+            store.display()
+        );
+        job.find(Verdict::Partial, KIND, &record.name, why);
+    }
+}

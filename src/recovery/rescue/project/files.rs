@@ -1,0 +1,329 @@
+//! Where the volumes and files of a project go on this machine, and the components that restore them there.
+//!
+//! An anonymous volume is restored under its old name, and its files are moved into the one that the new container gets.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::dumps_in_instant;
+use engine::repo::tree::{Entry, EntryKind};
+use engine::restore::options::literal_pattern;
+use engine::sys::exact_path::ExactPath;
+use engine::text::escape::{glob, shell};
+use machine::container::record::{Backing, Record, SavedVolume, Top, outermost};
+use machine::model::containers::Container;
+
+use crate::plan::file::model::{Component, PlanFile};
+use crate::rescue::context::Context;
+use crate::rescue::project::sharing::Sharing;
+use crate::rescue::project::steps::words;
+use crate::rescue::project::{entry_in, kind_in};
+
+#[derive(Default)]
+pub struct Places {
+    /// Where the files of each volume go, in the order of the record.
+    volumes: Vec<VolumePlace>,
+    /// The paths of the project that are restored from its snapshot.
+    saved: Vec<PathBuf>,
+    /// Empty without `--replace`.
+    sharing: Sharing,
+    /// The directories with the project's own data.
+    pub own: Vec<PathBuf>,
+    /// The data directories of dumped servers that the snapshot has as files, and whether those are of one instant.
+    servers: (Vec<PathBuf>, bool),
+    has_data: bool,
+    /// The project's directory, and its entry in the snapshot.
+    directory: Option<(PathBuf, Entry)>,
+}
+
+struct VolumePlace {
+    path: PathBuf,
+    /// False if the files are not restored.
+    is_filled: bool,
+    /// True if they wait there for the container that gets them.
+    is_staged: bool,
+}
+
+impl Places {
+    /// `store` is where the runtime keeps volumes, if it answers; `kept` are the containers that it has and keeps.
+    pub fn find(
+        context: &Context<'_>,
+        record: &Record,
+        part: &Snapshot,
+        store: Option<&Path>,
+        kept: &[Container],
+    ) -> Self {
+        let place = |SavedVolume { volume, .. }: &SavedVolume| {
+            let user = record.user_of(volume).filter(|_| volume.is_anonymous());
+            let in_use = user.and_then(|(container, target)| {
+                kept.iter().find(|one| one.name == container.name)?.path_outside(target.as_ref())
+            });
+            let usual = store
+                .map_or_else(|| volume.path.clone().into(), |store| store.join(&volume.name).join("_data"));
+            let is_staged = user.is_some() && in_use.is_none();
+            let (path, is_filled) = match volume.backing() {
+                Backing::Runtime => (in_use.unwrap_or(usual), true),
+                Backing::Directory(directory) => (directory.into(), true),
+                Backing::Memory | Backing::Elsewhere => (usual, false),
+            };
+            VolumePlace { path, is_filled, is_staged }
+        };
+        let kind = |path: &PathBuf| kind_in(context, part, path);
+        let tops = record.volumes.iter().filter_map(|saved| Some(&saved.top.as_ref()?.path));
+        let saved =
+            BTreeSet::from_iter(record.paths.iter().chain(tops).filter(|path| kind(path).is_some()).cloned());
+        let dumped: Vec<PathBuf> = record.dumped.iter().map(|(_, top)| top.path.clone()).collect();
+        let mut own = record.own_data();
+        own.retain(|path| kind(path) == Some(EntryKind::Dir) || dumped.contains(path));
+        let servers = dumped.iter().filter(|path| kind(path).is_some()).cloned().collect();
+        let directory = record.directory.as_ref().map(|path| record.real(path));
+        let mut places = Self {
+            volumes: record.volumes.iter().map(place).collect(),
+            saved: Vec::from_iter(saved),
+            sharing: Sharing::default(),
+            own,
+            servers: (servers, dumps_in_instant(&part.attachments).is_some()),
+            has_data: false,
+            directory: directory.and_then(|path| Some((path.clone(), entry_in(context, part, &path)??))),
+        };
+        places.has_data =
+            places.own.iter().chain(&dumped).any(|path| !is_empty(&places.place_of(record, path)));
+        places
+    }
+
+    /// Prepares `--replace` on a machine with the containers `all`. Returns the folders that stay as they are, or why
+    /// the project cannot be replaced.
+    pub fn share(
+        &mut self,
+        context: &Context<'_>,
+        record: &Record,
+        part: &Snapshot,
+        all: &[Container],
+    ) -> Result<&BTreeSet<PathBuf>, String> {
+        let has_files = |path: &Path| {
+            let place = self.place_of(record, path);
+            place.is_dir() && !is_empty(&place)
+        };
+        self.sharing = Sharing::find(record, &self.own, all, &has_files)?;
+        self.saved.retain(|path| !self.sharing.spares(path));
+        let is_lacking = |path: &&PathBuf| {
+            self.sharing.spared.iter().any(|spared| path.starts_with(spared))
+                && !self.saved.iter().any(|saved| path.starts_with(saved))
+                && kind_in(context, part, path).is_some()
+        };
+        let within = outermost(self.sharing.needed.iter().filter(is_lacking).cloned());
+        self.saved.extend(within);
+        Ok(&self.sharing.spared)
+    }
+
+    /// The patterns for the spared folders that lie below any of `tops`.
+    fn spared_below(&self, tops: &[PathBuf]) -> Vec<String> {
+        let is_below = |path: &&PathBuf| tops.iter().any(|top| path.starts_with(top));
+        outermost(self.sharing.spared.iter().filter(is_below).cloned()).iter().map(literal_pattern).collect()
+    }
+
+    /// Whether the file `path` of this machine lies in one of the project's folders `tops`, and is not spared.
+    pub fn has_file(&self, record: &Record, tops: &[PathBuf], path: &Path) -> bool {
+        let in_snapshot = |top: &PathBuf| Some(top.join(path.strip_prefix(self.place_of(record, top)).ok()?));
+        tops.iter().filter_map(in_snapshot).any(|path| !self.sharing.spares(&path))
+    }
+
+    pub fn has_data(&self) -> bool {
+        self.has_data
+    }
+
+    /// Whether the data directory `path` of a dumped server comes back as files.
+    pub fn has_server(&self, path: &Path) -> bool {
+        self.servers.1 && self.servers.0.iter().any(|own| own == path)
+    }
+
+    /// Each volume that has files, with their old and their new place.
+    fn moves<'p>(
+        &'p self,
+        record: &'p Record,
+    ) -> impl Iterator<Item = (&'p SavedVolume, &'p Top, &'p VolumePlace)> {
+        record
+            .volumes
+            .iter()
+            .zip(&self.volumes)
+            .filter_map(|(saved, place)| Some((saved, saved.top.as_ref()?, place)))
+    }
+
+    /// Where this machine gets what the old one had at `path`.
+    pub fn place_of(&self, record: &Record, path: &Path) -> PathBuf {
+        let moved = |(_, top, place): (_, &Top, &VolumePlace)| {
+            Some(place.path.join(path.strip_prefix(&top.path).ok()?))
+        };
+        self.moves(record).find_map(moved).unwrap_or_else(|| path.to_owned()).components().collect()
+    }
+
+    /// The title of each volume that has its own storage, and what the user may do about it in the job `job`.
+    pub fn elsewhere(&self, record: &Record, job: &str) -> Vec<(String, String)> {
+        let tell = |(saved, top, place): (&SavedVolume, &Top, &VolumePlace)| {
+            let [path, now] = [&top.path, &place.path].map(|path| shell(&path.to_string_lossy()));
+            let why = format!(
+                "its files are not restored, because its storage may have newer ones; if they are lost, start \
+                 the project, and run: lifeboat restore latest@{job}:{path} --target {now}"
+            );
+            (record.title(&saved.volume), why)
+        };
+        self.moves(record)
+            .filter(|(_, top, place)| !place.is_filled && record.saves(&top.path))
+            .map(tell)
+            .collect()
+    }
+
+    /// Takes the project out of the files of its snapshot; returns the component of the others.
+    pub fn spare(&self, file: &mut PlanFile, suffix: &str) -> Vec<String> {
+        let name = format!("files{suffix}");
+        let Some(files) = file.component.get_mut(&name) else { return Vec::new() };
+        self.saved.iter().for_each(|path| leave_out(files, path));
+        vec![name]
+    }
+
+    /// Restores the project's files after the component `first`: by the numbers of their owners, which are those of the
+    /// containers, and each volume to where it is now. Returns the components after which all files are there.
+    pub fn add(
+        &self,
+        record: &Record,
+        file: &mut PlanFile,
+        (suffix, first): (&str, &str),
+        added: &mut Vec<(String, Component)>,
+    ) -> Vec<String> {
+        let mut last = vec![format!("files{suffix}")];
+        let Some(files) = file.component.get_mut(&last[0]) else { return vec![first.to_owned()] };
+        files.needs.push(first.to_owned());
+        // These were read while their servers wrote to them.
+        let torn: Vec<&PathBuf> = self.servers.0.iter().filter(|_| !self.servers.1).collect();
+        let paths = self.saved.iter().cloned().map(ExactPath).collect();
+        let mut own = Component { owners: Some("numeric".into()), paths, ..files.clone() };
+        own.exclude.extend(torn.iter().map(literal_pattern).chain(self.spared_below(&self.saved)));
+        let mut apart: Vec<(&PathBuf, PathBuf)> = Vec::new();
+        for (_, top, place) in self.moves(record).filter(|(_, top, _)| self.saved.contains(&top.path)) {
+            if place.path != top.path || !place.is_filled {
+                leave_out(&mut own, &top.path);
+                apart.extend(place.is_filled.then(|| (&top.path, place.path.clone())));
+            }
+        }
+        let is_dumped =
+            |path: &PathBuf| record.dumped.iter().any(|(_, top)| top.path == *path) && !self.has_server(path);
+        for path in self.sharing.cleared.iter().filter(|path| !is_dumped(path)) {
+            if apart.iter().all(|(moved, _)| *moved != path) {
+                own.exclude.push(format!("{}/*", literal_pattern(path)));
+                apart.push((path, path.clone()));
+            }
+        }
+        let all = || self.saved.iter().chain(&self.sharing.spared);
+        let is_all = files.paths.iter().all(|path| all().any(|own| *own == path.0));
+        all().for_each(|path| leave_out(files, path));
+        let before = if is_all && !self.saved.is_empty() {
+            *files = own;
+            last[0].clone()
+        } else if !self.saved.is_empty() {
+            last.push(format!("project-files{suffix}"));
+            added.push((format!("project-files{suffix}"), own));
+            format!("project-files{suffix}")
+        } else {
+            first.to_owned()
+        };
+        for (number, (path, place)) in apart.into_iter().filter(|(path, _)| !torn.contains(path)).enumerate()
+        {
+            let mut exclude = self.spared_below(std::slice::from_ref(path));
+            exclude.extend(torn.iter().filter(|data| data.starts_with(path)).map(literal_pattern));
+            let volume = Component {
+                from: Some(ExactPath(path.clone())),
+                to: Some(place.display().to_string()),
+                owners: Some("numeric".into()),
+                delete: self.sharing.cleared.contains(path),
+                exclude,
+                ..Component::new("files", [&before])
+            };
+            last.push(format!("volume-{number}{suffix}"));
+            added.push((format!("volume-{number}{suffix}"), volume));
+        }
+        last
+    }
+
+    /// The calls that make the volumes which are missing.
+    pub fn creating(&self, record: &Record) -> Vec<Vec<String>> {
+        let mut calls = Vec::new();
+        for (SavedVolume { volume, .. }, place) in record.volumes.iter().zip(&self.volumes) {
+            if volume.is_anonymous() && !(place.is_staged && place.is_filled) {
+                continue;
+            }
+            let place = if place.is_filled { place.path.display().to_string() } else { String::new() };
+            let mut call = words(["volume", &volume.name, &place, &format!("--driver={}", volume.driver)]);
+            // podman lists what it has read out of `o` under names in capitals.
+            let options = volume.options.iter().filter(|(name, _)| name.chars().any(char::is_lowercase));
+            call.extend(options.map(|(name, value)| format!("--opt={name}={value}")));
+            call.extend(volume.labels.iter().map(|(name, value)| format!("--label={name}={value}")));
+            calls.push(call);
+        }
+        calls
+    }
+
+    /// The calls that follow the creation of the containers.
+    pub fn settling(&self, record: &Record) -> Vec<Vec<String>> {
+        let owning = |top: &Top| top.call("own", &self.place_of(record, &top.path));
+        let dumped = record.dumped.iter().map(|(_, top)| top);
+        let mut calls: Vec<Vec<String>> = dumped.clone().map(owning).collect();
+        calls.extend(
+            record.left_out.iter().map(|top| top.call("own_if_empty", &self.place_of(record, &top.path))),
+        );
+        calls.push(words(
+            ["first_mount"].into_iter().chain(record.containers.iter().map(|one| one.name.as_str())),
+        ));
+        let filled = || self.moves(record).filter(|(.., place)| place.is_filled);
+        calls.extend(filled().map(|(_, top, _)| top).chain(dumped).map(owning));
+        for (SavedVolume { volume, .. }, _, place) in filled().filter(|(.., place)| place.is_staged) {
+            calls.extend(record.user_of(volume).map(|(container, target)| {
+                words(["hand_over", &volume.name, &place.path.to_string_lossy(), &container.name, target])
+            }));
+        }
+        calls
+    }
+
+    /// The call that gives the project's directory back to its owner, whose account may have another number here. What
+    /// containers mount keeps its numbers, and so do the data `inner` of other projects.
+    pub fn giving_back(&self, record: &Record, inner: &[PathBuf]) -> Option<Vec<String>> {
+        let (path, entry) = self.directory.as_ref().filter(|(_, entry)| entry.uid != 0)?;
+        let kept = record.mounted().chain(inner.iter().chain(&self.sharing.spared).cloned());
+        let kept = kept.filter(|kept| kept.starts_with(path)).map(|kept| glob(&kept.to_string_lossy()));
+        let [uid, gid] = [entry.uid, entry.gid].map(|number| number.to_string());
+        let (user, group) = (entry.user.as_deref()?, entry.group.as_deref().unwrap_or(&gid));
+        Some(
+            words(["give_back", &path.to_string_lossy(), &uid, user, &gid, group])
+                .into_iter()
+                .chain(kept)
+                .collect(),
+        )
+    }
+
+    /// Whether the server in `container` will start without any data of this machine, so that none can be lost.
+    pub fn is_new(&self, record: &Record, container: &Container) -> bool {
+        let volumes = container.mounts.iter().filter(|mount| mount.kind == "volume");
+        let dumped = record.dumped.iter().filter(|(name, _)| *name == container.name);
+        let paths: Vec<PathBuf> = volumes
+            .filter_map(|mount| record.path_of(mount))
+            .chain(dumped.map(|(_, top)| top.path.clone()))
+            .collect();
+        !paths.is_empty() && paths.iter().all(|path| is_empty(&self.place_of(record, path)))
+    }
+}
+
+/// Whether `path` has no file at any depth. A runtime makes the directories that it mounts on, and so does `mkfs`.
+fn is_empty(path: &Path) -> bool {
+    let is_bare = |entry: std::io::Result<std::fs::DirEntry>| {
+        entry.is_ok_and(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()) && is_empty(&entry.path()))
+    };
+    path.read_dir().map_or(!path.exists(), |mut entries| entries.all(is_bare))
+}
+
+fn leave_out(files: &mut Component, path: &Path) {
+    files.exclude.push(literal_pattern(path));
+    // No paths would mean all of them.
+    if files.paths.iter().any(|own| !own.0.starts_with(path)) {
+        files.paths.retain(|own| !own.0.starts_with(path));
+    }
+}

@@ -1,0 +1,141 @@
+//! Tells a project's own data from what it shares, so that `--replace` loses nothing of anybody else's.
+//!
+//! A folder is cleared of newer files only if it is known to be the project's: a volume, a mount in a directory that the
+//! project has to itself, or the place of its database. One that others write to stays as it is, also inside those.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use machine::container::compose::{PROJECT, directory, holds_data};
+use machine::container::record::{Backing, Record};
+use machine::model::containers::Container;
+
+/// What `--replace` does with the paths of a project, as its snapshot names them.
+#[derive(Default)]
+pub struct Sharing {
+    /// These become equal to the snapshot.
+    pub cleared: Vec<PathBuf>,
+    /// These stay as they are.
+    pub spared: BTreeSet<PathBuf>,
+    /// These are restored, even if they lie in a folder that is spared.
+    pub needed: BTreeSet<PathBuf>,
+}
+
+/// What the containers outside a project use on this machine.
+struct Neighbours<'c> {
+    written: Vec<(PathBuf, &'c Container)>,
+    directories: Vec<PathBuf>,
+}
+
+impl<'c> Neighbours<'c> {
+    fn among(all: &'c [Container], record: &Record) -> Self {
+        // One that was run by hand and has ended, as to look into a volume, uses nothing any more.
+        let counts = |one: &&Container| match one.labels.get(PROJECT) {
+            Some(name) => *name != record.name,
+            None => one.is_running || !["", "no"].contains(&one.restart.as_str()),
+        };
+        let real = |path: PathBuf| path.canonicalize().unwrap_or(path);
+        let mut written = Vec::new();
+        for one in all.iter().filter(counts) {
+            for mount in one.mounts.iter().filter(|mount| mount.is_writable) {
+                let path = record.path_of(mount).or_else(|| mount.path_outside.clone());
+                written.extend(path.filter(|path| holds_data(path)).map(|path| (real(path), one)));
+            }
+        }
+        Self { written, directories: all.iter().filter(counts).filter_map(directory).map(real).collect() }
+    }
+}
+
+impl Sharing {
+    /// `own` are the folders that may hold the project's own data, and `all` are this machine's containers. A folder for
+    /// which `has_files` is false has nothing to spare. Fails if a database cannot go back without harm to others.
+    pub fn find(
+        record: &Record,
+        own: &[PathBuf],
+        all: &[Container],
+        has_files: &dyn Fn(&Path) -> bool,
+    ) -> Result<Self, String> {
+        let (neighbours, databases) = (Neighbours::among(all, record), databases(record));
+        databases.iter().try_for_each(|path| expect_unshared(path, record, &neighbours))?;
+        let directory = record.directory.as_ref().map(|path| record.real(path));
+        let private = directory.as_ref().filter(|path| !record.is_common(path));
+        let volumes =
+            record.volumes.iter().filter_map(|saved| Some((&saved.top.as_ref()?.path, &saved.volume)));
+        let volume_at =
+            |path: &PathBuf| volumes.clone().find(|(top, _)| *top == path).map(|(_, volume)| volume);
+        let is_certain = |path: &&PathBuf| {
+            private.is_some()
+                || databases.iter().any(|database| database.starts_with(path))
+                || volume_at(path).is_some_and(|volume| volume.backing() == Backing::Runtime)
+        };
+        let mut cleared: Vec<PathBuf> = own.iter().filter(is_certain).cloned().collect();
+
+        let (written, theirs) = (record.written(), || neighbours.written.iter().map(|(path, _)| path));
+        let is_shared = |path: &PathBuf| {
+            let owner = volume_at(path).and_then(|volume| volume.labels.get(PROJECT));
+            if databases.contains(path) {
+                false
+            } else if private == Some(path) {
+                neighbours.directories.contains(path)
+            } else if record.is_common(path) || owner.is_some_and(|owner| *owner != record.name) {
+                true
+            } else if cleared.iter().chain(private).any(|own| path.starts_with(own)) {
+                // A file manager that is given a folder above does not make this one shared.
+                theirs().any(|other| other == path)
+            } else {
+                !written.iter().any(|own| path.starts_with(own))
+                    || theirs().any(|other| path.starts_with(other))
+                    || cleared.iter().chain(private).any(|own| own.starts_with(path))
+            }
+        };
+        let used =
+            record.mounted().chain(volumes.clone().map(|(top, _)| top.clone())).chain(directory.clone());
+        let used: BTreeSet<PathBuf> = used.filter(|path| record.saves(path)).collect();
+        let inside = theirs().chain(&neighbours.directories).filter(|path| record.surrounds(path));
+        let spared = used.iter().filter(|path| is_shared(path)).chain(inside);
+        let spared: BTreeSet<PathBuf> = spared.filter(|path| has_files(path)).cloned().collect();
+        cleared.retain(|path| !spared.contains(path));
+        // A database may have a mount of its own in a folder that is spared.
+        let is_left = |path: &&PathBuf| own.iter().any(|own| spared.contains(own) && path.starts_with(own));
+        cleared.extend(databases.iter().filter(is_left).filter(|path| has_files(path)).cloned());
+        let needed = used.difference(&spared).cloned().chain(record.files()).collect();
+        Ok(Self { cleared, spared, needed })
+    }
+
+    /// Whether `path` stays as it is.
+    pub fn spares(&self, path: &Path) -> bool {
+        let nearest = |all: &BTreeSet<PathBuf>| all.iter().rfind(|top| path.starts_with(top)).cloned();
+        nearest(&self.spared) > nearest(&self.needed)
+    }
+}
+
+/// The saved mounts in which the project has a database.
+fn databases(record: &Record) -> BTreeSet<PathBuf> {
+    let mount_of = |data: &Path| record.mounted().filter(|mount| data.starts_with(mount)).max();
+    let dumped = record.dumped.iter().filter_map(|(_, top)| mount_of(&top.path));
+    record
+        .in_use
+        .iter()
+        .map(|path| record.real(path))
+        .chain(dumped)
+        .filter(|path| record.saves(path))
+        .collect()
+}
+
+fn expect_unshared(database: &Path, record: &Record, neighbours: &Neighbours<'_>) -> Result<(), String> {
+    let place = database.display();
+    if record.is_common(database) {
+        return Err(format!(
+            "it has a database in {place}, among files that are not its own; stop it, and bring its files back with \
+             `lifeboat restore`"
+        ));
+    }
+    match neighbours.written.iter().find(|(path, one)| path == database && one.is_running) {
+        Some((_, one)) => Err(format!(
+            "it has a database in {place}, which the container {} writes to as well; if all of that folder may go \
+             back, stop that container, and repeat this",
+            one.name
+        )),
+        None => Ok(()),
+    }
+}

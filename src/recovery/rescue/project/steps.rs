@@ -1,0 +1,207 @@
+//! The calls that get a project's images, create its containers and start them, for rescues and drills alike.
+//!
+//! `compose up --wait` is not used: it fails on a service that has done its work and ended, and not every compose has it.
+
+use std::collections::BTreeSet;
+
+use machine::action::{Action, CommandLine, Stage, Stdin};
+use machine::container::Runtime;
+use machine::container::record::{DIRECTORY, KIND, Record, SavedImage};
+use machine::model::containers::Container;
+
+use crate::plan::file::model::Component;
+
+const SCRIPT: &str = include_str!("steps.sh");
+/// The id of the action that has a database server read its files.
+pub const EXAMINE: &str = "examine";
+
+/// How this machine gets an image.
+#[derive(PartialEq, Eq)]
+enum Supply {
+    Here,
+    /// From this file of the snapshot.
+    Load(String),
+    Pull,
+    /// Its record has no digest, and compose takes whatever has its name.
+    Unknown,
+}
+
+/// An image of the record, by the name that it has here once it is fetched.
+struct Image<'r> {
+    id: &'r str,
+    name: String,
+    supply: Supply,
+}
+
+pub struct Steps<'r> {
+    record: &'r Record,
+    runtime: Runtime,
+    /// The call of compose; without one, the containers that exist are started.
+    compose: Option<Vec<String>>,
+    /// What precedes the name of each container.
+    stem: &'r str,
+    images: Vec<Image<'r>>,
+}
+
+impl<'r> Steps<'r> {
+    /// With `is_awaited`, the runtime is not installed yet.
+    pub fn new(
+        record: &'r Record,
+        runtime: Runtime,
+        compose: Option<Vec<String>>,
+        stem: &'r str,
+        is_awaited: bool,
+    ) -> Self {
+        let has = |name: &str| !is_awaited && runtime.image_id(name).is_some();
+        let image = |id: &'r str| {
+            let (saved, own) = (record.images.iter().find(|saved| saved.id == id), id.to_owned());
+            let (name, supply) = match saved {
+                _ if has(id) => (own, Supply::Here),
+                Some(SavedImage { file: Some(file), .. }) => {
+                    (own, Supply::Load(format!("{DIRECTORY}/{file}")))
+                }
+                Some(saved) if !saved.digests.is_empty() => {
+                    let digest = digest_for(saved);
+                    (digest.to_owned(), if has(digest) { Supply::Here } else { Supply::Pull })
+                }
+                _ => (own, Supply::Unknown),
+            };
+            Image { id, name, supply }
+        };
+        let ids: BTreeSet<&str> = record.containers.iter().map(|one| one.image_id.as_str()).collect();
+        Self { record, runtime, compose, stem, images: ids.into_iter().map(image).collect() }
+    }
+
+    /// A call of one function of the script.
+    pub fn call<W: AsRef<str>>(&self, call: impl IntoIterator<Item = W>) -> CommandLine {
+        let fixed = words(["sh", "-c", SCRIPT, "sh", self.runtime.program()]);
+        let call = call.into_iter().map(|word| word.as_ref().to_owned());
+        CommandLine { unconfined: true, ..CommandLine::new(fixed.into_iter().chain(call)) }
+    }
+
+    pub fn component(
+        &self,
+        id: &str,
+        title: String,
+        calls: Vec<CommandLine>,
+        needs: Vec<String>,
+    ) -> Component {
+        Component {
+            action: Some(Action::new(id, title, Stage::Services, calls)),
+            ..Component::new(KIND, needs)
+        }
+    }
+
+    /// The name of `container` on this machine.
+    pub fn name_of(&self, container: &Container) -> String {
+        format!("{}{}", self.stem, container.name)
+    }
+
+    /// The name under which this machine will have exactly the image of `container`.
+    pub fn image_of<'s>(&'s self, container: &'s Container) -> &'s str {
+        let known = self.images.iter().find(|image| image.id == container.image_id);
+        known.map_or(&container.image_id, |image| &image.name)
+    }
+
+    /// Whether this machine has the image of `container`, or can get it.
+    pub fn is_known(&self, container: &Container) -> bool {
+        self.images.iter().any(|image| image.id == container.image_id && image.supply != Supply::Unknown)
+    }
+
+    /// The images that `fetching` adds to this machine.
+    pub fn fetched(&self) -> impl Iterator<Item = &str> {
+        let fetched =
+            self.images.iter().filter(|image| matches!(image.supply, Supply::Load(_) | Supply::Pull));
+        fetched.map(|image| image.name.as_str())
+    }
+
+    pub fn fetching(&self) -> Vec<CommandLine> {
+        let fetch = |image: &Image<'_>| match &image.supply {
+            Supply::Load(file) => {
+                Some(CommandLine { stdin: Stdin::Entry(file.clone()), ..self.call(["load_image"]) })
+            }
+            Supply::Pull => Some(self.call(["pull_image", &image.name])),
+            Supply::Here | Supply::Unknown => None,
+        };
+        self.images.iter().filter_map(fetch).collect()
+    }
+
+    /// Gives each image the name that the compose file has for it, so that a later `compose up` keeps it too.
+    pub fn tagging(&self) -> Vec<CommandLine> {
+        let is_tag = |one: &&Container| !one.image.contains('@') && !one.image_id.contains(&one.image);
+        let containers = self.record.containers.iter().filter(|one| self.is_known(one)).filter(is_tag);
+        containers.map(|one| self.call(["name_image", self.image_of(one), &one.image])).collect()
+    }
+
+    fn up<'c>(&self, option: &str, containers: impl Iterator<Item = &'c Container>) -> Option<CommandLine> {
+        let services: Vec<&str> = containers.map(Container::service).collect();
+        let count = |name: &str| services.iter().filter(|other| **other == name).count();
+        // A copy has one container of each service.
+        let several = services.iter().filter(|name| count(name) > 1 && self.stem.is_empty());
+        let scales: BTreeSet<String> =
+            several.map(|name| format!("--scale={name}={}", count(name))).collect();
+        let is_exact = self.images.iter().all(|image| image.supply != Supply::Unknown);
+        let (compose, pulls) = (self.compose.as_ref()?, if is_exact { "never" } else { "missing" });
+        let mut call = words(["up", pulls, &compose.len().to_string()]);
+        call.extend(compose.iter().cloned().chain(words([option, "--no-recreate"])).chain(scales));
+        Some(self.call(call.into_iter().chain(words(BTreeSet::from_iter(services)))))
+    }
+
+    pub fn creating(&self) -> Option<CommandLine> {
+        self.up("--no-start", self.record.containers.iter())
+    }
+
+    /// The calls that fail unless the new `container` has the image and the mounts that the old one had.
+    pub fn expecting(&self, container: &Container) -> Vec<CommandLine> {
+        let image = ["expect_image", &container.name, self.image_of(container), &container.image];
+        let mut calls = Vec::from_iter(self.is_known(container).then(|| self.call(image)));
+        for mount in &container.mounts {
+            let is_named = |name: &str| {
+                self.record
+                    .volumes
+                    .iter()
+                    .any(|saved| saved.volume.name == name && !saved.volume.is_anonymous())
+            };
+            let check = match mount.kind.as_str() {
+                "bind" => "expect_mount",
+                "volume" if is_named(&mount.source) => "expect_volume",
+                _ => continue,
+            };
+            calls.push(self.call([check, &container.name, &mount.target, &mount.source]));
+        }
+        calls
+    }
+
+    /// Starts the server of `engine` in `container`, and waits until it answers.
+    pub fn serving(&self, container: &Container, engine: &str) -> CommandLine {
+        self.call(["serve", &self.name_of(container), engine])
+    }
+
+    /// Starts what ran, and waits until all of that stays up and is healthy.
+    pub fn starting(&self) -> Vec<CommandLine> {
+        let names = || self.record.wanted().map(|one| self.name_of(one));
+        let start = self.up("-d", self.record.wanted());
+        let start = start.unwrap_or_else(|| self.call(words(["start"]).into_iter().chain(names())));
+        // One that did not run may be a task that ends.
+        let marked = self
+            .record
+            .wanted()
+            .map(|one| format!("{}{}", if one.is_running { "" } else { "?" }, self.name_of(one)));
+        // A copy cannot reach the other projects of a shared network, and a service may look for them for long before it ends.
+        let seconds = if self.stem.is_empty() || self.record.networks.is_empty() { "5" } else { "30" };
+        vec![start, self.call(words(["stay_up", seconds]).into_iter().chain(marked))]
+    }
+}
+
+/// The digest of `image` from the registry that its name has, for it may be known to several.
+fn digest_for(image: &SavedImage) -> &str {
+    if image.name.contains('@') {
+        return &image.name;
+    }
+    let is_own = |digest: &&String| digest.split('@').next().is_some_and(|place| image.name.contains(place));
+    image.digests.iter().find(is_own).or(image.digests.first()).map_or(&image.id, String::as_str)
+}
+
+pub fn words<'w>(words: impl IntoIterator<Item = &'w str>) -> Vec<String> {
+    words.into_iter().map(str::to_owned).collect()
+}

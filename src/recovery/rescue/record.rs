@@ -1,0 +1,400 @@
+//! The result of one recovery, real or rehearsed, as data: what was restored, compared, measured and found.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use engine::base::check::{CheckRecord, CheckResult};
+use engine::base::error_kind::ErrorKind;
+use engine::base::ids::SnapshotId;
+use engine::base::time::Timestamp;
+use engine::repo::tree::lookup::show;
+use engine::sys::exact_path::{ExactPath, bytes_of};
+use engine::text::format::seconds;
+use serde::{Deserialize, Serialize};
+
+/// The name of the check that compares files.
+pub const FILES: &str = "files";
+/// The name of the check of the RTO.
+pub const RECOVERY_TIME: &str = "recovery time";
+/// Maximum number of exclude patterns listed in a summary.
+const PATTERNS_NAMED_MAX: usize = 5;
+
+/// One snapshot, or one plan, that was restored.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Rehearsal {
+    /// `HOST/JOB`, or the plan's name.
+    pub name: String,
+    pub job: Option<String>,
+    pub snapshots: Vec<Tested>,
+    /// Where the data was restored.
+    pub target: String,
+    /// True if only some files were restored, so the duration says nothing about a full recovery.
+    pub is_sample: bool,
+    /// BLAKE3 of the plan, without names of directories and snapshots; a changed plan needs a new drill.
+    pub plan: String,
+    /// Names of the checks that were made: `files`, `database NAME`, `recovery time`, …
+    pub checks: Vec<String>,
+    /// The result of each check, and those that were left out without making the recovery partial. Complete after `judge`.
+    #[serde(default)]
+    pub results: Vec<CheckRecord>,
+    /// The databases whose own files were read and found intact, for the summary.
+    #[serde(skip)]
+    pub intact: Vec<String>,
+    pub compared: Counts,
+    /// Everything that was not compared, as sentences; never empty.
+    pub not_compared: Vec<String>,
+    /// Shorter forms of sentences in `not_compared`, for the summary.
+    #[serde(skip)]
+    pub abridged: BTreeMap<String, String>,
+    /// The database files among `in_use`.
+    #[serde(skip)]
+    pub files_in_use: Vec<PathBuf>,
+    /// Databases left untouched because they have been used since an earlier rescue restored them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub in_use: Vec<String>,
+    /// For each recovery to a point in time, a sentence with the last transaction that it reached.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub points_in_time: Vec<String>,
+    /// Paths of the snapshots that a rescue did not restore, because the target's system keeps its own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_restored: Vec<ExactPath>,
+    /// The mount points of the file systems that have survived, and that a rebuild has left as they are.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub survived: Vec<String>,
+    /// What the lost machine had, and no job has saved.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_backed_up: Vec<String>,
+    /// How the machine has started, in a drill that boots.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boot: Option<Boot>,
+    /// The age of the newest data when the drill began.
+    pub rpo_seconds: u64,
+    pub rpo_wanted_seconds: Option<u64>,
+    /// The duration of the recovery: the machine's time and the time spent waiting for people.
+    pub rto_seconds: f64,
+    pub rto_wanted_seconds: Option<u64>,
+    pub machine_seconds: f64,
+    pub waited_seconds: f64,
+    /// The duration of the comparison, which is not part of a recovery.
+    pub compare_seconds: f64,
+    pub findings: Vec<Finding>,
+    /// The number of findings that are not listed.
+    pub more_findings: u64,
+}
+
+/// What was seen of a machine that was started from its backup.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Boot {
+    /// `BIOS` or `UEFI`.
+    pub firmware: String,
+    pub has_kvm: bool,
+    /// What has rebuilt it, in words; `None` for a saved disk.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rebuilt_by: Option<String>,
+    /// How it has shown that it was up; `None` if it never came up.
+    pub sign: Option<String>,
+    /// From switching it on until it was up, or was given up.
+    pub seconds: f64,
+    pub failed_units: Vec<String>,
+    /// Those that had failed on the original at the time of its backup.
+    pub failed_before: Vec<String>,
+    /// The end of what it wrote to its serial console.
+    pub console: String,
+    /// Its screen as a PNG, in base64.
+    pub screen: Option<String>,
+}
+
+/// A snapshot that was restored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tested {
+    pub id: SnapshotId,
+    pub host: String,
+    pub time: Timestamp,
+}
+
+/// Amounts that were compared.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Counts {
+    /// Regular files, read whole.
+    pub files: u64,
+    pub bytes: u64,
+    /// All entries whose metadata was compared, including files.
+    pub entries: u64,
+    /// Databases that were loaded and match their dumps.
+    pub databases: u64,
+    /// Rows counted in the databases that were loaded into a server.
+    #[serde(default)]
+    pub rows: u64,
+}
+
+/// The result of a drill, or the severity of a finding.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Verdict {
+    /// Everything that was compared is correct.
+    #[default]
+    Passed,
+    /// The data is correct, but the recovery was too slow or the data too old.
+    ObjectiveMissed,
+    /// Something could not be restored or compared here.
+    Partial,
+    /// Something was not restored correctly.
+    Damage,
+}
+
+impl Verdict {
+    pub fn kind(self) -> Option<ErrorKind> {
+        match self {
+            Verdict::Passed => None,
+            Verdict::ObjectiveMissed => Some(ErrorKind::Objective),
+            Verdict::Partial => Some(ErrorKind::Partial),
+            Verdict::Damage => Some(ErrorKind::Damage),
+        }
+    }
+
+    pub fn word(self) -> &'static str {
+        match self {
+            Verdict::Passed => "passed",
+            Verdict::ObjectiveMissed => "objective missed",
+            Verdict::Partial => "partial",
+            Verdict::Damage => "damage",
+        }
+    }
+}
+
+/// A problem that needs someone's attention.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Finding {
+    pub verdict: Verdict,
+    pub check: String,
+    /// The path, database or objective.
+    pub what: String,
+    pub why: String,
+    pub owner: String,
+    /// The deadline for resolving the finding.
+    pub due: Timestamp,
+    /// True if the check could not run, so that nothing is known to be wrong.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_not_checked: bool,
+    /// `what` for the program; a stored record has only the text.
+    #[serde(skip)]
+    pub subject: Subject,
+    /// `why` for the program; a stored record has only the text.
+    #[serde(skip)]
+    pub problem: Problem,
+}
+
+/// What a finding is about.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Subject {
+    /// A job, a step or an objective.
+    #[default]
+    Other,
+    /// A path in the snapshot.
+    Path(PathBuf),
+    /// The dump with this name.
+    Dump(String),
+}
+
+/// What is wrong, as far as the next step depends on it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Problem {
+    #[default]
+    Other,
+    /// The job has no backup, and its configuration names no other repository.
+    NoBackup,
+    /// The path is a database server's data directory, of which there is no dump.
+    ServerFiles,
+    /// The path was not restored, because a program is using it.
+    Held,
+    /// This file at the target is a database that no rescue is known to have restored.
+    Taken(PathBuf),
+    /// Another dump loads a database of the same name into the same server.
+    Clash,
+    /// The server has databases of the dump, which was therefore not loaded. It lacks the `absent` ones.
+    Occupied { snapshot: SnapshotId, absent: Vec<String> },
+    /// These databases of the dump are not in the server.
+    Absent { snapshot: SnapshotId, databases: Vec<String> },
+    /// An earlier rescue loaded the dump, and what the server has cannot be confirmed.
+    Unconfirmed,
+    /// A package, an account, a unit or a leftover container could not be set up. No data are missing for it.
+    Machine,
+    /// The project has data on this machine, and the rescue was not asked to replace them.
+    ProjectHere,
+    /// The database's programs are not on this machine.
+    NotInstalled,
+    /// The dump is loaded with these options, once the rebuilt machine has started.
+    AfterBoot { snapshot: SnapshotId, options: String },
+    /// The databases are loaded, but into the default tablespace.
+    Tablespaces,
+}
+
+/// The name of the check that loads and compares `dump`.
+pub fn check_of(dump: &str) -> String {
+    format!("database {dump}")
+}
+
+impl Finding {
+    /// `Drill::conclude` gives it an owner and a date.
+    pub fn new(verdict: Verdict, check: &str, what: impl Into<String>, why: impl Into<String>) -> Self {
+        Self { verdict, check: check.to_owned(), what: what.into(), why: why.into(), ..Self::default() }
+    }
+
+    pub fn of_path(verdict: Verdict, path: &Path, why: impl Into<String>) -> Self {
+        let subject = Subject::Path(path.to_owned());
+        Self { subject, ..Self::new(verdict, FILES, show(bytes_of(path)), why) }
+    }
+
+    pub fn of_dump(verdict: Verdict, dump: &str, why: impl Into<String>) -> Self {
+        Self { subject: Subject::Dump(dump.to_owned()), ..Self::new(verdict, &check_of(dump), dump, why) }
+    }
+
+    pub fn because(self, problem: Problem) -> Self {
+        Self { problem, ..self }
+    }
+
+    pub fn not_checked(self, is_not_checked: bool) -> Self {
+        Self { is_not_checked, ..self }
+    }
+
+    pub fn is_about(&self, dump: &str) -> bool {
+        matches!(&self.subject, Subject::Dump(name) if name == dump)
+    }
+}
+
+impl Rehearsal {
+    /// Adds a finding that is about neither a path nor a dump.
+    pub fn find(&mut self, verdict: Verdict, check: &str, what: impl Into<String>, why: impl Into<String>) {
+        self.add(Finding::new(verdict, check, what, why));
+    }
+
+    pub fn add(&mut self, finding: Finding) {
+        self.check(&finding.check);
+        self.findings.push(finding);
+    }
+
+    /// Adds the result of a check. The recovery is partial if it has failed, or is required and has not run.
+    pub fn record(&mut self, check: CheckRecord) {
+        match check.result.why() {
+            None => self.check(&check.subject),
+            Some(why) if check.prevents_success() => {
+                let finding = Finding::new(Verdict::Partial, &check.subject, &check.subject, why);
+                self.add(finding.not_checked(check.is_not_checked()));
+            }
+            Some(_) => self.results.push(check),
+        }
+    }
+
+    /// Lists `subject` as not checked, which does not make the recovery partial.
+    pub fn skip(&mut self, subject: impl Into<String>, why: impl Into<String>) {
+        self.record(CheckRecord::optional(subject, CheckResult::not_checked(why)));
+    }
+
+    /// The result of each check. Records of earlier releases have only the names and the findings.
+    pub fn results(&self) -> Vec<CheckRecord> {
+        let of = |name: &String| {
+            let own = || self.findings.iter().filter(|finding| finding.check == *name);
+            let result = match own().max_by_key(|finding| (!finding.is_not_checked, finding.verdict)) {
+                Some(finding) if finding.is_not_checked => CheckResult::not_checked(&finding.why),
+                Some(finding) => CheckResult::failed(&finding.why),
+                None => CheckResult::Passed,
+            };
+            CheckRecord::required(name, result)
+        };
+        let left_out = self.results.iter().filter(|check| !self.checks.contains(&check.subject));
+        self.checks.iter().map(of).chain(left_out.cloned()).collect()
+    }
+
+    /// Whether this recovery uses the snapshot `id`.
+    pub fn uses(&self, id: SnapshotId) -> bool {
+        self.snapshots.iter().any(|tested| tested.id == id)
+    }
+
+    /// Records that `dump` is not loaded at all.
+    pub fn leave_out(&mut self, dump: &str, why: &str, problem: Problem) {
+        self.not_compared.push(check_of(dump));
+        self.add(Finding::of_dump(Verdict::Partial, dump, why).because(problem).not_checked(true));
+    }
+
+    /// Records that files which match `patterns` were neither restored nor compared.
+    pub fn exclude(&mut self, patterns: &[&str]) {
+        let whole = format!("what matches {}", patterns.join(" "));
+        if patterns.len() > PATTERNS_NAMED_MAX {
+            let short = format!("what matches {} patterns, which the report lists", patterns.len());
+            self.abridged.insert(whole.clone(), short);
+        }
+        self.not_compared.extend((!patterns.is_empty()).then_some(whole));
+    }
+
+    /// Like `leave`, for a database file at the target.
+    pub fn leave_file(&mut self, file: PathBuf) {
+        self.leave(ExactPath(file.clone()).to_string());
+        self.files_in_use.push(file);
+    }
+
+    /// Records that the database `what` was skipped because it has been used since an earlier rescue.
+    pub fn leave(&mut self, what: String) {
+        self.not_compared
+            .push(format!("{what}, which has been in use since an earlier rescue, and is left unchanged"));
+        self.in_use.push(what);
+    }
+
+    pub fn check(&mut self, name: &str) {
+        if !self.checks.iter().any(|known| known == name) {
+            self.checks.push(name.to_owned());
+        }
+    }
+
+    pub fn verdict(&self) -> Verdict {
+        self.findings.iter().map(|finding| finding.verdict).max().unwrap_or_default()
+    }
+
+    /// The checks, each with its worst finding.
+    pub fn judged(&self) -> impl Iterator<Item = (&str, Verdict)> {
+        self.checks.iter().map(|check| {
+            let own = self.findings.iter().filter(|finding| finding.check == *check);
+            (check.as_str(), own.map(|finding| finding.verdict).max().unwrap_or_default())
+        })
+    }
+
+    /// Compares the measured times with the objectives, and adds a finding if nothing was compared.
+    pub fn judge(&mut self) {
+        if let Some(wanted) = self.rpo_wanted_seconds {
+            self.check("recovery point");
+            if self.rpo_seconds > wanted {
+                let why = format!(
+                    "the data is {} old; the limit is {}",
+                    seconds(self.rpo_seconds as f64),
+                    seconds(wanted as f64)
+                );
+                self.find(Verdict::ObjectiveMissed, "recovery point", "RPO", why);
+            }
+        }
+        let is_incomplete = self.findings.iter().any(|found| found.verdict >= Verdict::Partial);
+        match self.rto_wanted_seconds {
+            None => {}
+            Some(_) if self.is_sample => self.skip(RECOVERY_TIME, "only a sample was restored"),
+            Some(wanted) if self.rto_seconds > wanted as f64 => {
+                let why = format!(
+                    "the recovery took {}; the limit is {}",
+                    seconds(self.rto_seconds),
+                    seconds(wanted as f64)
+                );
+                self.find(Verdict::ObjectiveMissed, RECOVERY_TIME, "RTO", why);
+            }
+            Some(_) if is_incomplete => self.skip(RECOVERY_TIME, "the recovery was not complete"),
+            Some(_) => self.check(RECOVERY_TIME),
+        }
+        let Counts { files, databases, .. } = self.compared;
+        let is_idle = files == 0 && databases == 0 && self.in_use.is_empty() && self.survived.is_empty();
+        if is_idle && self.verdict() < Verdict::Partial {
+            let why = if self.is_sample {
+                "nothing was compared: the sample has no files; use a larger one"
+            } else {
+                "nothing was compared: the snapshot has no files"
+            };
+            self.add(Finding::new(Verdict::Partial, FILES, &self.name, why).not_checked(true));
+        }
+        self.results = self.results();
+    }
+}

@@ -1,0 +1,83 @@
+//! Decides whether a database file left by an interrupted rescue has been modified since.
+//!
+//! Contents are compared instead of timestamps, because it is unknown when a killed rescue last wrote.
+
+use std::fs::{self, File};
+use std::io::{self, Read as _, Write};
+use std::path::Path;
+
+use engine::browse::cat::cat;
+use engine::browse::path::SnapPath;
+use engine::browse::reading::Reading;
+use engine::repo::snapshot::Snapshot;
+use engine::sys::exact_path::bytes_of;
+
+use crate::rescue::used::{file_of, paths};
+
+/// The snapshots that a rescue restores below `root`.
+pub struct Context<'a> {
+    pub reading: Reading<'a>,
+    pub snapshots: Vec<&'a Snapshot>,
+    pub root: &'a Path,
+}
+
+impl Context<'_> {
+    /// Whether the database `file` and its logs contain only data from the snapshots. False if unsure.
+    pub fn is_unchanged(&self, file: &Path) -> bool {
+        let paths = paths(file, self.root);
+        paths.first().is_some_and(|database| paths.iter().all(|path| self.is_backed_up(path, database)))
+    }
+
+    fn is_backed_up(&self, path: &Path, database: &Path) -> bool {
+        // SQLite's WAL index and Redis's AOF manifest hold no data.
+        if path != database
+            && ["-shm", ".manifest"].iter().any(|end| bytes_of(path).ends_with(end.as_bytes()))
+        {
+            return true;
+        }
+        let real = file_of(self.root, path);
+        if let Ok(mut entries) = fs::read_dir(&real) {
+            let inner = |entry: fs::DirEntry| path.join(entry.file_name());
+            return entries.all(|entry| entry.is_ok_and(|entry| self.is_backed_up(&inner(entry), database)));
+        }
+        let has = |snapshot: &&Snapshot| {
+            let dumps = snapshot.attachments.iter();
+            let dumps =
+                dumps.filter(|dump| dump.details.get("path").is_some_and(|own| Path::new(own) == database));
+            let dumps = dumps.filter_map(|dump| Some(Path::new(&dump.path).join(&dump.files.first()?.path)));
+            dumps.chain([path.to_owned()]).any(|source| self.is_copy(&real, snapshot, &source))
+        };
+        matches!(fs::exists(&real), Ok(false)) || self.snapshots.iter().any(has)
+    }
+
+    /// Whether the file `real` is a complete or partial copy of `source`.
+    fn is_copy(&self, real: &Path, snapshot: &Snapshot, source: &Path) -> bool {
+        let (Ok(file), Ok(source)) = (File::open(real), SnapPath::parse(bytes_of(source))) else {
+            return false;
+        };
+        let mut comparison = Comparison { file, matches: true };
+        // If the source is missing or damaged, part of the file stays unread and the check below fails.
+        let _ = cat(&self.reading, snapshot, &source, &mut comparison);
+        comparison.matches && matches!(comparison.file.read(&mut [0]), Ok(0))
+    }
+}
+
+/// Compares chunks with a file. A restore writes chunks in any order, so a chunk that is still all zeros also
+/// matches.
+struct Comparison {
+    file: File,
+    matches: bool,
+}
+
+impl Write for Comparison {
+    fn write(&mut self, chunk: &[u8]) -> io::Result<usize> {
+        let mut own = Vec::with_capacity(chunk.len());
+        self.matches &= (&self.file).take(chunk.len() as u64).read_to_end(&mut own).is_ok()
+            && (chunk.starts_with(&own) || own.iter().all(|byte| *byte == 0));
+        if self.matches { Ok(chunk.len()) } else { Err(io::ErrorKind::InvalidData.into()) }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

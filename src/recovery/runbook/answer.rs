@@ -1,0 +1,214 @@
+//! Delivers people's answers to a run, and validates them.
+//!
+//! Every answer arrives as a file in the run's inbox, whether it came from the command line, a link, the
+//! terminal or the repository. The sender only writes the file; the run reads it and records it in its
+//! journal. The run therefore need not be active when somebody answers.
+
+use std::io::{Error, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use engine::base::hex;
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::crypto::derive::random_bytes;
+use engine::sys::error::SysError;
+use engine::sys::file::{read_json, write_json};
+
+use crate::runbook::model::EvidenceForm;
+use crate::runbook::record::{Answer, Ask, AskKind, OperatorAction, StepEnd};
+use crate::runbook::state::{Progress, RunState};
+
+const ANSWER_MAX_BYTES: u64 = 256 << 10;
+pub const NOTE_MAX_CHARS: usize = 16_384;
+
+impl Answer {
+    /// A new answer with a random id.
+    pub fn new(step: &str, deed: OperatorAction, by: &str, via: &str, time: Timestamp) -> Self {
+        Self {
+            id: hex::encode(&random_bytes::<8>()),
+            step: step.to_owned(),
+            deed,
+            by: by.to_owned(),
+            via: via.to_owned(),
+            time,
+            value: None,
+            note: None,
+            file: None,
+            slot: None,
+        }
+    }
+}
+
+/// Whether `id` is a valid answer id. Ids are used in file names and object keys.
+pub fn is_answer_id(id: &str) -> bool {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    (1..=128).contains(&id.len()) && id.bytes().all(is_plain)
+}
+
+/// Writes an answer to the inbox of a run.
+pub fn leave(inbox: &Path, answer: &Answer) -> Result<(), SysError> {
+    if !is_answer_id(&answer.id) {
+        let why = "an answer's id has letters, digits, - and _ only";
+        return Err(SysError::at("leave an answer in", inbox, Error::new(ErrorKind::InvalidInput, why)));
+    }
+    write_json(&inbox.join(format!("{}.json", answer.id)), answer)
+}
+
+/// All answers that have arrived, oldest first. Files that are not answers are left where they are.
+pub fn read_inbox(inbox: &Path) -> Vec<(PathBuf, Answer)> {
+    let files = std::fs::read_dir(inbox).into_iter().flatten().flatten().map(|entry| entry.path());
+    let is_whole = |path: &PathBuf| path.extension().is_some_and(|extension| extension == "json");
+    let read = |path: PathBuf| read_json(&path, ANSWER_MAX_BYTES).map(|answer| (path, answer));
+    let mut answers: Vec<(PathBuf, Answer)> = files.filter(is_whole).filter_map(read).collect();
+    answers.sort_by(|(_, left), (_, right)| (left.time, &left.id).cmp(&(right.time, &right.id)));
+    answers
+}
+
+/// Resolves `name`, a step path or an unambiguous step id, to a step path.
+pub fn find_step(state: &RunState, name: &str) -> Option<String> {
+    if state.steps.contains_key(name) {
+        return Some(name.to_owned());
+    }
+    let is_selected = |path: &&String| {
+        let last = path.rsplit('/').next().unwrap_or_default();
+        last == name || last.split('@').next() == Some(name)
+    };
+    let is_open = |path: &&String| {
+        state.steps.get(*path).is_some_and(|step| {
+            matches!(step.progress, Progress::Waiting | Progress::InDoubt | Progress::Ended(_))
+        })
+    };
+    let mut meant = state.order.iter().filter(is_selected).filter(is_open);
+    match (meant.next(), meant.next()) {
+        (Some(path), None) => Some(path.clone()),
+        _ => None,
+    }
+}
+
+/// Checks whether an answer is valid; the error says why not.
+pub fn judge(state: &RunState, answer: &Answer) -> Result<(), String> {
+    if let Some((end, _, _)) = &state.end {
+        return Err(format!("run {} has ended: {}", state.header.run, end.as_str()));
+    }
+    if answer.by.trim().is_empty() || answer.by.chars().any(char::is_control) {
+        return Err("an answer needs the name of the person who gives it".into());
+    }
+    if answer.note.as_ref().is_some_and(|note| note.chars().count() > NOTE_MAX_CHARS) {
+        return Err(format!("a note has at most {NOTE_MAX_CHARS} characters"));
+    }
+    if let Some((label, role)) = answer.slot.as_ref().filter(|(_, role)| *role < Role::Maintainer) {
+        return Err(format!(
+            "{label} is a {role}'s key slot: answering needs a maintainer's or restorer's key"
+        ));
+    }
+    if answer.deed == OperatorAction::Abort {
+        return Ok(());
+    }
+    let path = &answer.step;
+    let Some(step) = state.steps.get(path) else { return Err(format!("step {path} has not begun")) };
+    if answer.deed == OperatorAction::Done
+        && let Some(approval) = approval_left(state, path)
+    {
+        return Err(format!(
+            "step {approval} is an approval, which cannot be marked as done; resume the run to be asked \
+             again"
+        ));
+    }
+    if matches!(answer.deed, OperatorAction::Done | OperatorAction::Repeat) {
+        let is_open = matches!(step.progress, Progress::InDoubt | Progress::Ended(_))
+            && state.ended(path).is_none_or(|end| end == StepEnd::Failed);
+        return if is_open {
+            Ok(())
+        } else {
+            Err(format!("step {path} is {}; there is nothing to decide", step.progress.as_str()))
+        };
+    }
+    let asked = step.asked.as_ref().filter(|_| step.progress == Progress::Waiting);
+    let Some(asked) = asked else {
+        return Err(format!("step {path} is {} and needs no answer", step.progress.as_str()));
+    };
+    fits(&asked.ask, answer, path)?;
+    if !asked.ask.who.is_empty() && !asked.ask.who.contains(&answer.by) {
+        return Err(format!("{} is not among those who are asked: {}", answer.by, asked.ask.who.join(", ")));
+    }
+    let same = |other: &&Answer| {
+        other.by == answer.by || (answer.slot.is_some() && other.slot.as_ref() == answer.slot.as_ref())
+    };
+    if answer.deed == OperatorAction::Approve && asked.answers.iter().any(|other| same(&other)) {
+        return Err(format!("{} has answered already", answer.by));
+    }
+    Ok(())
+}
+
+/// An approval that is still missing for the step at `path`, or for a step inside it.
+fn approval_left<'a>(state: &'a RunState, path: &str) -> Option<&'a str> {
+    let is_part =
+        |at: &str| at.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
+    let is_left = |at: &str| !matches!(state.ended(at), Some(StepEnd::Done | StepEnd::Skipped));
+    let mut approvals = state.steps.iter().filter(|(_, step)| step.kind == "approval");
+    approvals.find(|(at, _)| is_part(at) && is_left(at)).map(|(at, _)| at.as_str())
+}
+
+/// Whether the answer is valid for this question.
+fn fits(ask: &Ask, answer: &Answer, path: &str) -> Result<(), String> {
+    let deeds: &[OperatorAction] = match ask.kind {
+        AskKind::Approval => &[OperatorAction::Approve, OperatorAction::Refuse],
+        AskKind::Acknowledgement => &[OperatorAction::Ack],
+        AskKind::Manual => &[OperatorAction::Ack, OperatorAction::Fail],
+        AskKind::Choice => &[OperatorAction::Choose],
+    };
+    if !deeds.contains(&answer.deed) {
+        let how = match ask.kind {
+            AskKind::Approval => "must be approved or refused",
+            AskKind::Acknowledgement => "must be acknowledged",
+            AskKind::Manual => "must be acknowledged when it is done, or reported as failed",
+            AskKind::Choice => "must be answered by a choice",
+        };
+        return Err(format!("step {path} {how}"));
+    }
+    if ask.kind == AskKind::Choice {
+        let values: Vec<&str> = ask.options.iter().map(|(value, _)| value.as_str()).collect();
+        let chosen = answer.value.as_deref().unwrap_or_default();
+        if !values.contains(&chosen) {
+            return Err(format!(
+                "\"{chosen}\" is not an option of step {path}; choose from {}",
+                values.join(", ")
+            ));
+        }
+    }
+    if answer.deed == OperatorAction::Ack {
+        let has_note = answer.note.as_ref().is_some_and(|note| !note.trim().is_empty());
+        match ask.evidence {
+            EvidenceForm::Text if !has_note && answer.file.is_none() => {
+                return Err(format!("step {path} needs a note of what was seen"));
+            }
+            EvidenceForm::File if answer.file.is_none() => {
+                return Err(format!("step {path} needs a file as evidence"));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use engine::base::time::Timestamp;
+
+    use super::leave;
+    use crate::runbook::record::{Answer, OperatorAction};
+
+    #[test]
+    fn an_answer_whose_id_is_no_plain_name_is_left_nowhere() {
+        let dir = tempfile::tempdir().unwrap();
+        let inbox = dir.path().join("inbox");
+        let mut answer = Answer::new("a", OperatorAction::Ack, "ann", "command", Timestamp::default());
+        leave(&inbox, &answer).unwrap();
+        for id in ["../evil", "/tmp/evil", "a/b", "..", "", &"x".repeat(129), "a\0b"] {
+            answer.id = id.to_owned();
+            assert!(leave(&inbox, &answer).is_err(), "{id:?}");
+        }
+        assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1);
+        assert_eq!(std::fs::read_dir(&inbox).unwrap().count(), 1);
+    }
+}

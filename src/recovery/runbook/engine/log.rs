@@ -1,0 +1,69 @@
+//! The journal and state of a run in progress, shared by all threads.
+
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use engine::base::time::Clock;
+use engine::sys::journal::Journal;
+
+use crate::runbook::error::RunbookError;
+use crate::runbook::record::{Entry, Record};
+use crate::runbook::services::Watcher;
+use crate::runbook::state::RunState;
+
+/// A run's journal and state, kept consistent with each other.
+pub struct Log<'a> {
+    inner: Mutex<Inner>,
+    changed: Condvar,
+    clock: &'a dyn Clock,
+    watcher: &'a dyn Watcher,
+}
+
+struct Inner {
+    journal: Journal,
+    state: RunState,
+}
+
+impl<'a> Log<'a> {
+    /// Combines a journal with the state computed from it.
+    pub fn new(journal: Journal, state: RunState, clock: &'a dyn Clock, watcher: &'a dyn Watcher) -> Self {
+        Self { inner: Mutex::new(Inner { journal, state }), changed: Condvar::new(), clock, watcher }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Inner> {
+        // Every change is written to the journal first, so the state stays valid even if a thread panicked.
+        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Writes a record; it is durable when this returns.
+    pub fn write(&self, record: Record) -> Result<(), RunbookError> {
+        let time = self.clock.now();
+        let mut inner = self.lock();
+        inner.journal.append(time, &record)?;
+        let entry = Entry { time, record };
+        inner.state.apply(&entry);
+        self.watcher.on_entry(&entry, &inner.state);
+        drop(inner);
+        self.changed.notify_all();
+        Ok(())
+    }
+
+    pub fn with<T>(&self, look: impl FnOnce(&RunState) -> T) -> T {
+        look(&self.lock().state)
+    }
+
+    /// Waits until a record is written or `longest` has elapsed.
+    pub fn wait(&self, longest: Duration) {
+        let inner = self.lock();
+        // The caller rechecks the state whether or not the wait timed out.
+        drop(self.changed.wait_timeout(inner, longest).unwrap_or_else(PoisonError::into_inner));
+    }
+
+    pub fn wake(&self) {
+        self.changed.notify_all();
+    }
+
+    pub fn into_state(self) -> RunState {
+        self.inner.into_inner().unwrap_or_else(PoisonError::into_inner).state
+    }
+}

@@ -1,0 +1,156 @@
+//! Runs the programs of steps, with their arguments and environment, and removes secrets from the output.
+
+use std::ffi::OsString;
+use std::path::Path;
+use std::time::Duration;
+
+use engine::base::monitor::Interrupt;
+use engine::base::secret::SecretText;
+use engine::sys::command::{Finished, Input, Invocation};
+use engine::sys::meta::owners::Owners;
+use engine::sys::process::with_variables;
+use serde_json::Value;
+
+use crate::runbook::engine::scope::Scope;
+use crate::runbook::expr::Template;
+use crate::runbook::model::{Executable, Named, Program, Setting};
+use crate::runbook::services::Services;
+
+/// Maximum bytes of output that a step keeps.
+pub const OUTPUT_MAX_BYTES: usize = 64 << 10;
+/// The placeholder that replaces secrets in output.
+const HIDDEN: &str = "[secret]";
+
+/// A program that is ready to run.
+pub struct Prepared {
+    pub invocation: Invocation,
+    pub stdin: Option<String>,
+    /// Secrets to redact from the program's output.
+    pub secrets: Vec<SecretText>,
+}
+
+/// Holds the run id in the environment of each program and its children; see `survivors`.
+pub const RUN_VARIABLE: &str = "LIFEBOAT_RUN";
+/// Holds the step's path.
+pub const STEP_VARIABLE: &str = "LIFEBOAT_STEP";
+
+/// Prepares a program, rendering its templates with `values`.
+pub fn prepare(
+    program: &Program,
+    scope: &Scope<'_>,
+    values: &Value,
+    path: &str,
+    services: &dyn Services,
+) -> Result<Prepared, String> {
+    let fill = |template: &Template| template.render(values);
+    let mut invocation = match &program.what {
+        Executable::Script { text, shell } => Invocation::new(shell, ["-c", text]),
+        Executable::Arguments(arguments) => {
+            let words = arguments.iter().map(fill).collect::<Result<Vec<String>, String>>()?;
+            let mut words = words.into_iter();
+            let program = words.next().filter(|word| !word.is_empty()).ok_or("its program has no name")?;
+            Invocation::new(program, words)
+        }
+    };
+    let (variables, secrets) = variables(program, scope, values, path, services)?;
+    invocation.environment.variables.extend(variables);
+    if let Some(directory) = &program.directory {
+        invocation.environment.directory = Some(services.home().typed(Path::new(&fill(directory)?)));
+    }
+    if let Some(user) = &program.user {
+        let group = program.group.as_ref().map(fill).transpose()?;
+        invocation.user = Some(ids(&fill(user)?, group.as_deref())?);
+    }
+    invocation.output_max_bytes = Some(OUTPUT_MAX_BYTES);
+    let stdin = program.stdin.as_ref().map(fill).transpose()?;
+    Ok(Prepared { invocation, stdin, secrets })
+}
+
+type Variables = Vec<(OsString, OsString)>;
+
+fn variables(
+    program: &Program,
+    scope: &Scope<'_>,
+    values: &Value,
+    path: &str,
+    services: &dyn Services,
+) -> Result<(Variables, Vec<SecretText>), String> {
+    let run = values["run"]["id"].as_str().unwrap_or_default();
+    let mode = values["run"]["mode"].as_str().unwrap_or_default();
+    let mut variables: Variables = vec![
+        (RUN_VARIABLE.into(), run.into()),
+        (STEP_VARIABLE.into(), path.into()),
+        ("LIFEBOAT_MODE".into(), mode.into()),
+        ("LIFEBOAT_RUNBOOK".into(), scope.runbook.name.as_str().into()),
+    ];
+    for (kind, key) in [("INPUT", "inputs"), ("VAR", "vars")] {
+        for (name, value) in values[key].as_object().into_iter().flatten() {
+            let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            variables.push((format!("{kind}_{}", name.to_uppercase()).into(), text.into()));
+        }
+    }
+    let mut secrets = Vec::new();
+    for setting in &program.environment {
+        let text = resolve(setting, scope, values, services, &mut secrets)?;
+        variables.push((setting.name.as_str().into(), text.into()));
+    }
+    Ok((variables, secrets))
+}
+
+/// Resolves a variable or header. If the value is a secret, it is also added to `secrets`.
+pub fn resolve(
+    setting: &Named<Setting>,
+    scope: &Scope<'_>,
+    values: &Value,
+    services: &dyn Services,
+    secrets: &mut Vec<SecretText>,
+) -> Result<String, String> {
+    match &setting.value {
+        Setting::Text(template) => template.render(values),
+        Setting::Secret(name) => {
+            let source = scope.runbook.secrets.iter().find(|secret| secret.name == name.name);
+            let source = source.ok_or_else(|| format!("there is no [secrets.{}]", name.name))?;
+            let secret =
+                services.secret(&source.value).map_err(|why| format!("the secret {}: {why}", name.name))?;
+            let text = secret.expose().to_owned();
+            secrets.push(secret);
+            Ok(text)
+        }
+    }
+}
+
+/// The numeric ids of a user and a group.
+fn ids(user: &str, group: Option<&str>) -> Result<(u32, u32), String> {
+    let owners = Owners::new();
+    let uid = user.parse().ok().or_else(|| owners.uid_of(user));
+    let uid = uid.ok_or_else(|| format!("there is no user {user} on this machine"))?;
+    let name = group.unwrap_or(user);
+    let gid = name.parse().ok().or_else(|| owners.gid_of(name));
+    let gid =
+        gid.ok_or_else(|| format!("there is no group {name} on this machine; name one with `group`"))?;
+    Ok((uid, gid))
+}
+
+pub fn run(prepared: &Prepared, limit: Option<Duration>, stop: &Interrupt) -> Result<Finished, String> {
+    let mut invocation = prepared.invocation.clone();
+    invocation.time_limit = limit;
+    let input = match &prepared.stdin {
+        Some(text) => Input::Bytes(text.as_bytes()),
+        None => Input::Nothing,
+    };
+    invocation.run(input, Some(stop)).map_err(|error| format!("{error}: {}", error.source))
+}
+
+/// Redacts every secret in `text`.
+pub fn hide(text: &str, secrets: &[SecretText]) -> String {
+    secrets
+        .iter()
+        .filter(|secret| !secret.expose().is_empty())
+        .fold(text.to_owned(), |text, secret| text.replace(secret.expose(), HIDDEN))
+}
+
+/// Processes that a step has left running, identified by their inherited environment variables.
+pub fn survivors(run: &str, step: &str) -> Vec<u32> {
+    let marks = [format!("{RUN_VARIABLE}={run}"), format!("{STEP_VARIABLE}={step}")];
+    with_variables(&marks)
+}

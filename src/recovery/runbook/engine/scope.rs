@@ -1,0 +1,70 @@
+//! A runbook in progress, possibly nested in another, and the values for its templates.
+
+use engine::text::format::utc;
+use serde_json::{Map, Value, json};
+
+use crate::runbook::expr::Template;
+use crate::runbook::model::{Runbook, Step};
+use crate::runbook::state::RunState;
+
+/// A runbook that is being run.
+#[derive(Clone, Debug)]
+pub struct Scope<'a> {
+    pub runbook: &'a Runbook,
+    /// The prefix of step paths: the calling step's path plus `/`, or empty at the top level.
+    pub prefix: String,
+    pub inputs: Map<String, Value>,
+    pub depth: u32,
+}
+
+impl Scope<'_> {
+    pub fn path(&self, step: &Step) -> String {
+        format!("{}{}", self.prefix, step.id)
+    }
+
+    /// The values for the templates of `step`.
+    pub fn values(&self, state: &RunState, step: Option<&Step>) -> Value {
+        let header = &state.header;
+        let run = json!({
+            "id": header.run,
+            "runbook": self.runbook.name,
+            "mode": header.mode.as_str(),
+            "operator": state.operator,
+            "host": state.host,
+            "started": utc(state.began),
+            "phase": step.map(|step| step.phase.as_str()).unwrap_or_default(),
+        });
+        let narrow = json!({ "inputs": self.inputs, "run": run });
+        let mut variables = Map::new();
+        for variable in &self.runbook.variables {
+            // Lint ensures that variables refer only to `inputs` and `run`.
+            let text = variable.value.preview(&narrow);
+            variables.insert(variable.name.clone(), Value::from(text));
+        }
+        json!({ "inputs": self.inputs, "run": run, "vars": variables, "steps": state.visible(&self.prefix) })
+    }
+
+    /// Resolves the inputs of a nested runbook, filling in its defaults.
+    pub fn inputs_of(
+        inner: &Runbook,
+        given: &[crate::runbook::model::Named<Template>],
+        values: &Value,
+    ) -> Result<Map<String, Value>, String> {
+        let mut inputs = Map::new();
+        for input in &inner.inputs {
+            let supplied = given.iter().find(|given| given.name == input.name);
+            let value = match supplied {
+                Some(supplied) => {
+                    let text = supplied.value.render(values)?;
+                    input.value.kind.parse(&text).map_err(|why| format!("input {}: {why}", input.name))?
+                }
+                None => match &input.value.default {
+                    Some(default) => default.clone(),
+                    None => return Err(format!("runbook {} needs the input {}", inner.name, input.name)),
+                },
+            };
+            inputs.insert(input.name.clone(), value);
+        }
+        Ok(inputs)
+    }
+}

@@ -1,0 +1,66 @@
+//! Errors of runbooks and runs. Each names the runbook or run concerned.
+
+use std::path::PathBuf;
+
+use engine::base::error_kind::ErrorKind;
+use engine::repo::objects::evidence::EvidenceError;
+use engine::sys::error::{SysError, show_path};
+use engine::sys::journal::JournalError;
+
+/// A runbook or run that cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum RunbookError {
+    #[error("there is no runbook {name} in {}", show_path(dir.as_os_str().as_encoded_bytes()))]
+    NoRunbook { name: String, dir: PathBuf },
+    /// The file cannot be used.
+    #[error("the runbook {} {why}", show_path(path.as_os_str().as_encoded_bytes()))]
+    File { path: PathBuf, why: String },
+    #[error("the runbook {name} has mistakes, so it is not run")]
+    Mistakes { name: String },
+    #[error("no run matches {spec:?}")]
+    NoRun { spec: String },
+    #[error("{spec:?} matches several runs: {}", runs.join(", "))]
+    Ambiguous { spec: String, runs: Vec<String> },
+    /// Another process or person is running the runbook.
+    #[error("{what}")]
+    Busy {
+        /// A message that says who is running it and what to do.
+        what: String,
+    },
+    #[error("run {run} has ended: {how}")]
+    Over { run: String, how: String },
+    /// The journal cannot be used, or was tampered with.
+    #[error(transparent)]
+    Journal(#[from] JournalError),
+    /// The journal is intact, but does not describe a valid run.
+    #[error("the journal of run {run} is invalid: {what}")]
+    Record { run: String, what: String },
+    /// The repository cannot be used.
+    #[error(transparent)]
+    Evidence(#[from] EvidenceError),
+    /// A local file cannot be used.
+    #[error(transparent)]
+    Sys(#[from] SysError),
+    /// The server cannot start.
+    #[error("cannot serve at {address}: {source}")]
+    Serve { address: String, source: std::io::Error },
+}
+
+impl RunbookError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            RunbookError::NoRunbook { .. }
+            | RunbookError::File { .. }
+            | RunbookError::Mistakes { .. }
+            | RunbookError::NoRun { .. }
+            | RunbookError::Ambiguous { .. }
+            | RunbookError::Over { .. } => ErrorKind::Usage,
+            RunbookError::Busy { .. } => ErrorKind::Busy,
+            RunbookError::Journal(error) => error.kind(),
+            RunbookError::Record { .. } => ErrorKind::Damage,
+            RunbookError::Evidence(error) => error.kind(),
+            RunbookError::Sys(error) => error.kind(),
+            RunbookError::Serve { .. } => ErrorKind::Failed,
+        }
+    }
+}

@@ -1,0 +1,481 @@
+//! A run's data in the repository: a copy of its journal that survives the loss of the site, and answers from
+//! people who cannot reach this machine.
+//!
+//! - `evidence/runs/<run>/journal-<8 digits>`: exact lines of the journal, starting with the line of that
+//!   number, signed by a maintainer or restorer. If another host has taken over the run, it has already used
+//!   the next name, for different lines.
+//! - `evidence/runs/<run>/answer-<16 hex>`: a person's answer, signed with their key slot.
+//!
+//! None of this may delay a recovery: if the repository cannot be reached, the run continues, and a later
+//! process copies the missing lines.
+
+use std::path::{Path, PathBuf};
+
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use engine::repo::keys::certificate::Certificate;
+use engine::repo::keys::keyring::Keyring;
+use engine::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New, Verified};
+use engine::store::client::Client;
+use engine::store::key::Key;
+use engine::sys::journal;
+use serde::{Deserialize, Serialize};
+
+use crate::runbook::answer::{is_answer_id, leave};
+use crate::runbook::error::RunbookError;
+use crate::runbook::record::Answer;
+use crate::runbook::runs::understand;
+
+/// Maximum journal bytes per object, unless a single line is longer.
+const PART_MAX_BYTES: usize = 1 << 20;
+
+/// A verbatim range of journal lines.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Part {
+    pub first: u64,
+    /// The lines, without their line feeds.
+    pub lines: Vec<String>,
+}
+
+/// The copy of a run's journal in the repository.
+#[derive(Clone, Debug)]
+pub struct Fetched {
+    /// The journal's lines, verbatim.
+    pub lines: Vec<u8>,
+    /// The signer of the first part, which contains the runbooks' source text.
+    pub signer: Certificate,
+    /// Messages about the first few invalid objects, each with the key and the reason.
+    pub ignored: Vec<String>,
+}
+
+/// A repository handle that writes records on behalf of one host.
+#[derive(Clone)]
+pub struct Archive {
+    pub client: Client,
+    pub keyring: Keyring,
+    pub host: String,
+}
+
+/// Parses a name of exactly eight digits. Other names may come from any key slot, and are ignored.
+pub fn number_of(name: &str) -> Option<u64> {
+    let is_ours = name.len() == 8 && name.bytes().all(|byte| byte.is_ascii_digit());
+    name.parse().ok().filter(|_| is_ours)
+}
+
+impl Archive {
+    /// Writes a record, failing if the key already exists.
+    pub fn put<T: Serialize>(
+        &self,
+        key: &Key,
+        audience: Audience,
+        time: Timestamp,
+        body: &T,
+    ) -> Result<(), EvidenceError> {
+        let new = New { key, audience, host: &self.host, time };
+        evidence::put(&self.client, &self.keyring, &new, body)
+    }
+
+    fn parts(&self, run: &str) -> Result<Vec<(u64, Key)>, EvidenceError> {
+        let keys = evidence::list(&self.client, &format!("{EVIDENCE_PREFIX}runs/{run}/"))?;
+        let number = |key: &Key| number_of(key.split().1.strip_prefix("journal-")?);
+        Ok(keys.into_iter().filter_map(|key| Some((number(&key)?, key))).collect())
+    }
+
+    /// Ids of the runs with objects in the repository.
+    pub fn runs(&self) -> Result<Vec<String>, EvidenceError> {
+        evidence::names(&self.client, &format!("{EVIDENCE_PREFIX}runs/"))
+    }
+
+    /// Reads one part of a journal. Runs need at least a maintainer's slot, so a writer's part is invalid.
+    fn part(&self, key: &Key) -> Result<Verified<Part>, EvidenceError> {
+        evidence::get_trusted(&self.client, &self.keyring, key, Role::Maintainer)
+    }
+
+    /// Reads the journal of a run from the repository.
+    pub fn fetch_journal(&self, run: &str) -> Result<Fetched, EvidenceError> {
+        let (mut bytes, mut ignored) = (Vec::new(), Vec::new());
+        let (mut next, mut signer) = (0, None);
+        for (number, key) in self.parts(run)? {
+            let found = match self.part(&key) {
+                // An unauthorised object must not make the rest unreadable. If it replaced a real part, the
+                // gap is detected at the next part. If it comes after the last part, it is only reported.
+                Err(error) if error.proves_nothing() => {
+                    ignored.push(error.to_string());
+                    continue;
+                }
+                found => found?,
+            };
+            if number != next {
+                let what = format!("line {} of the run is missing before it", next + 1);
+                return Err(EvidenceError::Damaged { key: key.to_string(), what });
+            }
+            let part = found.record.body;
+            signer.get_or_insert(found.signer);
+            next += part.lines.len() as u64;
+            for line in part.lines {
+                bytes.extend_from_slice(line.as_bytes());
+                bytes.push(b'\n');
+            }
+        }
+        let place = format!("{EVIDENCE_PREFIX}runs/{run}/");
+        let ignored = evidence::summarise_ignored(ignored, &place);
+        let signer = signer.ok_or(EvidenceError::NotFound { key: place })?;
+        Ok(Fetched { lines: bytes, signer, ignored })
+    }
+
+    /// Stores an answer, to be collected by whichever machine is executing the run.
+    pub fn answer(&self, run: &str, answer: &Answer) -> Result<(), EvidenceError> {
+        let key = evidence::key(EVIDENCE_PREFIX, &["runs", run, &format!("answer-{}", answer.id)])?;
+        self.put(&key, Audience::Everyone, answer.time, answer)
+    }
+}
+
+/// Uploads a run's journal to the repository, and downloads people's answers.
+pub struct JournalSync {
+    archive: Archive,
+    run: String,
+    journal: PathBuf,
+    inbox: PathBuf,
+    /// The number of journal lines in the repository; `None` if not yet known.
+    copied: Option<u64>,
+    /// Answers that were already fetched.
+    seen: std::collections::BTreeSet<Key>,
+}
+
+impl JournalSync {
+    pub fn new(archive: Archive, run: &str, journal: &Path, inbox: &Path) -> Self {
+        Self {
+            archive,
+            run: run.to_owned(),
+            journal: journal.to_owned(),
+            inbox: inbox.to_owned(),
+            copied: None,
+            seen: Default::default(),
+        }
+    }
+
+    /// Uploads complete lines that the repository lacks. Fails with `Taken` if another host has the run.
+    pub fn copy(&mut self, time: Timestamp) -> Result<u64, EvidenceError> {
+        let bytes = std::fs::read(&self.journal).unwrap_or_default();
+        let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+        // A journal is JSON, so anything that is not UTF-8 is not a journal.
+        let lines: Vec<&str> = std::str::from_utf8(&bytes[..whole]).unwrap_or_default().lines().collect();
+        let mut copied = match self.copied {
+            Some(copied) => copied,
+            None => self.copied_lines(&lines)?,
+        };
+        while (copied as usize) < lines.len() {
+            let mut part = Part { first: copied, lines: Vec::new() };
+            let mut size = 0;
+            for line in &lines[copied as usize..] {
+                if !part.lines.is_empty() && size + line.len() > PART_MAX_BYTES {
+                    break;
+                }
+                size += line.len();
+                part.lines.push((*line).to_owned());
+            }
+            let name = format!("journal-{copied:08}");
+            let key = evidence::key(EVIDENCE_PREFIX, &["runs", &self.run, &name])?;
+            copied += match self.archive.put(&key, Audience::Keepers, time, &part) {
+                Ok(()) => part.lines.len() as u64,
+                Err(EvidenceError::Taken { .. }) => {
+                    self.present(&self.archive.part(&key)?, &lines[copied as usize..])?
+                }
+                Err(error) => return Err(error),
+            };
+            self.copied = Some(copied);
+        }
+        self.copied = Some(copied);
+        Ok(copied)
+    }
+
+    /// How many of `lines` an existing part contains. The part may be our own, if the store's response was
+    /// lost. Only a different continuation, signed by a maintainer or restorer, proves that another host has
+    /// the run.
+    fn present(&self, found: &Verified<Part>, lines: &[&str]) -> Result<u64, EvidenceError> {
+        let key = &found.record.key;
+        let there = &found.record.body.lines;
+        let is_ours = lines.len() >= there.len() && there.iter().zip(lines).all(|(one, other)| one == other);
+        if is_ours && !there.is_empty() {
+            return Ok(there.len() as u64);
+        }
+        if found.record.host != self.archive.host || self.is_claimed_by_another()? {
+            return Err(EvidenceError::Taken { key: key.clone() });
+        }
+        // This happens if a machine lost its last lines in a power failure and then wrote different ones.
+        let what = "it differs from the journal on this machine".to_owned();
+        Err(EvidenceError::Damaged { key: key.clone(), what })
+    }
+
+    /// Whether another machine has claimed the runbook for this run.
+    fn is_claimed_by_another(&self) -> Result<bool, EvidenceError> {
+        let read = journal::read(&self.journal).ok().and_then(|read| understand(&self.run, &read).ok());
+        let Some(state) = read.map(|read| read.state) else { return Ok(false) };
+        let claim = self.archive.claim_of(&state.header.runbook)?.claim;
+        Ok(claim.is_some_and(|claim| claim.run == self.run && claim.host != state.host))
+    }
+
+    /// How many of `lines` the repository has, according to its last valid part.
+    fn copied_lines(&self, lines: &[&str]) -> Result<u64, EvidenceError> {
+        for (number, key) in self.archive.parts(&self.run)?.into_iter().rev() {
+            match self.archive.part(&key) {
+                Ok(part) => {
+                    let own = lines.get(number as usize..).unwrap_or_default();
+                    return Ok(number + self.present(&part, own)?);
+                }
+                Err(error) if error.proves_nothing() => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(0)
+    }
+
+    /// Fetches new answers. An unreadable answer does not block the others, and is retried later.
+    pub fn collect(&mut self) -> Result<usize, RunbookError> {
+        let prefix = format!("{EVIDENCE_PREFIX}runs/{}/", self.run);
+        let (mut count, mut unread) = (0, None);
+        for key in evidence::list(&self.archive.client, &prefix)? {
+            if !key.split().1.starts_with("answer-") || self.seen.contains(&key) {
+                continue;
+            }
+            match evidence::get::<Answer>(&self.archive.client, &self.archive.keyring, &key) {
+                // The id is used as a file name and for deduplication, so it must match the object's key.
+                Ok(found) if key.split().1.strip_prefix("answer-") != Some(&found.record.body.id) => {}
+                Ok(found) if !is_answer_id(&found.record.body.id) => {}
+                Ok(found) => {
+                    let slot = Some((found.signer.label.clone(), found.signer.role));
+                    let answer = Answer { via: "repository".into(), slot, ..found.record.body };
+                    leave(&self.inbox, &answer)?;
+                    count += 1;
+                }
+                // An invalid object must not hide the others.
+                Err(EvidenceError::Damaged { .. }) => {}
+                Err(error) => {
+                    unread.get_or_insert(error);
+                    continue;
+                }
+            }
+            self.seen.insert(key);
+        }
+        unread.map_or(Ok(count), |error| Err(error.into()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+
+    use engine::base::limits::RECORD_MAX_BYTES;
+    use engine::base::role::Role;
+    use engine::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError};
+    use engine::store::key::Key;
+    use engine::sys::journal::Journal;
+
+    use super::{Archive, JournalSync, Part};
+    use crate::runbook::claims::Claim;
+    use crate::runbook::fixture::{Site, TIME};
+    use crate::runbook::record::{Answer, Header, OperatorAction, Record, SCHEMA};
+    use crate::runbook::runs::Runs;
+
+    /// A run on the machine `here`, which carries it out with a maintainer's slot.
+    struct Fixture {
+        _dir: tempfile::TempDir,
+        runs: Runs,
+        journal: Journal,
+        site: Site,
+    }
+
+    fn fixture() -> Fixture {
+        let dir = tempfile::tempdir().unwrap();
+        let runs = Runs::of(&dir.path().join("state"));
+        let header = Header {
+            schema: SCHEMA.into(),
+            run: "r-1".into(),
+            runbook: "r".into(),
+            operator: "olga".into(),
+            host: "here".into(),
+            tool: "test".into(),
+            ..Header::default()
+        };
+        let (journal, _) = runs.begin(header, TIME).unwrap();
+        Fixture { _dir: dir, runs, journal, site: Site::new() }
+    }
+
+    impl Fixture {
+        /// One that takes the repository for empty, as after an answer that was lost.
+        fn journal_sync(&self) -> JournalSync {
+            let archive = self.site.archive(Role::Maintainer, "here");
+            let mut journal_sync =
+                JournalSync::new(archive, "r-1", &self.runs.journal("r-1"), &self.runs.inbox("r-1"));
+            journal_sync.copied = Some(0);
+            journal_sync
+        }
+
+        fn go_on(&mut self) {
+            let record = Record::Resumed { operator: "olga".into(), host: "here".into() };
+            self.journal.append(TIME, &record).unwrap();
+        }
+
+        fn own(&self) -> Vec<u8> {
+            std::fs::read(self.runs.journal("r-1")).unwrap()
+        }
+
+        fn lines(&self) -> Vec<String> {
+            String::from_utf8(self.own()).unwrap().lines().map(str::to_owned).collect()
+        }
+
+        fn put(&self, archive: &Archive, first: u64, lines: Vec<String>) {
+            let key = key(&format!("journal-{first:08}"));
+            archive.put(&key, Audience::Keepers, TIME, &Part { first, lines }).unwrap();
+        }
+    }
+
+    fn key(name: &str) -> Key {
+        evidence::key(EVIDENCE_PREFIX, &["runs", "r-1", name]).unwrap()
+    }
+
+    #[test]
+    fn a_part_that_arrived_though_its_answer_was_lost_is_our_own() {
+        let mut fixture = fixture();
+        fixture.put(&fixture.site.archive(Role::Maintainer, "here"), 0, fixture.lines());
+        fixture.go_on();
+        assert_eq!(fixture.journal_sync().copy(TIME).unwrap(), 2);
+        let archive = fixture.site.archive(Role::Maintainer, "here");
+        assert_eq!(archive.fetch_journal("r-1").unwrap().lines, fixture.own());
+    }
+
+    #[test]
+    fn a_writer_neither_ends_a_run_nor_gives_it_lines() {
+        let mut fixture = fixture();
+        let writer = fixture.site.archive(Role::Writer, "web1");
+        let maintainer = fixture.site.archive(Role::Maintainer, "here");
+        fixture.put(&writer, 0, vec!["{}".into()]);
+        let error = fixture.journal_sync().copy(TIME).unwrap_err();
+        assert!(matches!(error, EvidenceError::Signer { .. }), "{error}");
+        let error = maintainer.fetch_journal("r-1").unwrap_err();
+        assert!(matches!(error, EvidenceError::NotFound { .. }), "{error}");
+
+        fixture = self::fixture();
+        let (writer, mut journal_sync) = (fixture.site.archive(Role::Writer, "web1"), fixture.journal_sync());
+        journal_sync.copy(TIME).unwrap();
+        fixture.put(&writer, 1, vec!["{}".into()]);
+        let read = fixture.site.archive(Role::Maintainer, "here").fetch_journal("r-1").unwrap();
+        assert_eq!((read.lines, read.signer.role), (fixture.own(), Role::Maintainer));
+        assert!(read.ignored[0].contains("only a maintainer"), "{:?}", read.ignored);
+        fixture.go_on();
+        journal_sync.copied = None;
+        let error = journal_sync.copy(TIME).unwrap_err();
+        assert!(matches!(error, EvidenceError::Signer { .. }), "{error}");
+    }
+
+    #[test]
+    fn rubbish_hides_no_journal_and_is_told_of_and_a_lost_part_is_found() {
+        let mut fixture = fixture();
+        let archive = fixture.site.archive(Role::Maintainer, "there");
+        let mut journal_sync = fixture.journal_sync();
+        journal_sync.copy(TIME).unwrap();
+        fixture.go_on();
+        journal_sync.copy(TIME).unwrap();
+        fixture.site.client.create(&key("journal-99999999"), "rubbish".into()).unwrap();
+        let read = archive.fetch_journal("r-1").unwrap();
+        assert_eq!((read.lines, read.ignored.len()), (fixture.own(), 1));
+        assert!(read.ignored[0].contains("journal-99999999 is not valid evidence"), "{:?}", read.ignored);
+        fixture.site.client.finish(fixture.site.client.store().delete(&key("journal-00000000"))).unwrap();
+        fixture.site.client.create(&key("journal-00000000"), "rubbish".into()).unwrap();
+        let error = archive.fetch_journal("r-1").unwrap_err();
+        assert!(error.to_string().contains("line 1 of the run is missing"), "{error}");
+    }
+
+    #[test]
+    fn an_answer_that_cannot_be_read_keeps_no_other_off() {
+        let fixture = fixture();
+        let writer = fixture.site.archive(Role::Writer, "web1");
+        let huge = vec![0u8; RECORD_MAX_BYTES as usize + 1];
+        fixture.site.client.create(&key("answer-0000000000000000"), huge.into()).unwrap();
+        // What only a keeper may read is an error that stays, to a writer.
+        let keeper = fixture.site.archive(Role::Maintainer, "m");
+        keeper.put(&key("answer-0000000000000001"), Audience::Keepers, TIME, &"x").unwrap();
+        let answer = Answer::new("a", OperatorAction::Ack, "ann", "command", TIME);
+        writer.answer("r-1", &answer).unwrap();
+        let mut journal_sync = fixture.journal_sync();
+        journal_sync.archive = writer;
+        let error = journal_sync.collect().unwrap_err();
+        assert!(error.to_string().contains("maintainer"), "{error}");
+        let brought = fixture.runs.inbox("r-1").join(format!("{}.json", answer.id));
+        assert!(brought.exists(), "{}", brought.display());
+    }
+
+    #[test]
+    fn a_run_is_taken_over_by_a_maintainer_elsewhere_who_goes_on_in_another_way() {
+        let fixture = fixture();
+        let there = fixture.site.archive(Role::Maintainer, "there");
+        let mut lines = fixture.lines();
+        lines.push("another".into());
+        fixture.put(&there, 0, lines);
+        for copied in [Some(0), None] {
+            let mut journal_sync = fixture.journal_sync();
+            journal_sync.copied = copied;
+            let error = journal_sync.copy(TIME).unwrap_err();
+            assert!(matches!(error, EvidenceError::Taken { .. }), "{error}");
+        }
+    }
+
+    #[test]
+    fn lines_that_this_host_lost_are_no_take_over_unless_another_machine_claims_the_run() {
+        let fixture = fixture();
+        let archive = fixture.site.archive(Role::Maintainer, "here");
+        fixture.put(&archive, 0, vec!["lost".into()]);
+        let claim = |host: &str| Claim {
+            run: "r-1".into(),
+            operator: "olga".into(),
+            host: host.into(),
+            released: false,
+        };
+        archive.claim("r", &claim("here"), false, TIME).unwrap();
+        let error = fixture.journal_sync().copy(TIME).unwrap_err();
+        assert!(matches!(error, EvidenceError::Damaged { .. }), "{error}");
+        // The same identity, on another machine.
+        archive.claim("r", &claim("there"), true, TIME).unwrap();
+        let error = fixture.journal_sync().copy(TIME).unwrap_err();
+        assert!(matches!(error, EvidenceError::Taken { .. }), "{error}");
+    }
+
+    #[test]
+    fn an_answer_whose_id_is_not_that_of_its_key_is_not_brought() {
+        let fixture = fixture();
+        let writer = fixture.site.archive(Role::Writer, "web1");
+        let mut answer = Answer::new("a", OperatorAction::Ack, "ann", "command", TIME);
+        for (name, id) in [("answer-1", "../evil"), ("answer-2", "another"), ("answer-a.b", "a.b")] {
+            answer.id = id.into();
+            writer.put(&key(name), Audience::Everyone, TIME, &answer).unwrap();
+        }
+        answer.id = "good".into();
+        writer.answer("r-1", &answer).unwrap();
+        let mut journal_sync = fixture.journal_sync();
+        assert_eq!((journal_sync.collect().unwrap(), journal_sync.collect().unwrap()), (1, 0));
+        let inbox = fixture.runs.inbox("r-1");
+        let names = |dir: &std::path::Path| {
+            let entries = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().file_name());
+            let mut names: Vec<String> = entries.map(|name| name.into_string().unwrap()).collect();
+            names.sort();
+            names
+        };
+        assert_eq!(names(&inbox), ["good.json"]);
+        assert_eq!(names(&fixture.runs.dir("r-1")), ["inbox", "journal"]);
+    }
+
+    #[test]
+    fn a_journal_of_another_run_is_not_understood() {
+        let fixture = fixture();
+        fixture.runs.adopt("r-2", &fixture.own()).unwrap();
+        let error = fixture.runs.read("r-2").unwrap_err();
+        assert!(error.to_string().contains("the journal of run \"r-1\""), "{error}");
+    }
+
+    #[test]
+    fn only_names_of_eight_digits_are_numbers() {
+        assert_eq!(super::number_of("00000007"), Some(7));
+        for name in ["18446744073709551615", "100000000", "7", "+0000007", "0000000x", ""] {
+            assert_eq!(super::number_of(name), None, "{name}");
+        }
+    }
+}

@@ -1,0 +1,270 @@
+//! Finds runbooks: local files next to the configuration, and published ones in the repository.
+//!
+//! A runbook makes this machine run commands. A world-writable runbook is therefore rejected, just like a
+//! world-writable configuration, and a runbook from a repository must be signed by a restorer.
+//!
+//! Hosts also publish other files, such as their configuration, as `FILE@HOST`, which is never a valid
+//! runbook name.
+
+use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use engine::base::role::Role;
+use engine::base::saved;
+use engine::base::time::Timestamp;
+use engine::repo::keys::keyring::Keyring;
+use engine::repo::objects::evidence::{self, Audience, EvidenceError, New, RUNBOOKS_PREFIX};
+use engine::repo::objects::noted;
+use engine::repo::open::Repository;
+use engine::store::client::Client;
+use engine::store::key::Key;
+use engine::sys::file::read_bounded;
+use serde::{Deserialize, Serialize};
+
+use crate::runbook::error::RunbookError;
+use crate::runbook::evidence::number_of;
+use crate::runbook::read::{self, FILE_MAX_BYTES};
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Published {
+    pub name: String,
+    /// The version number, counted from 1.
+    pub version: u64,
+    pub text: String,
+}
+
+/// A published runbook with its signer.
+#[derive(Clone, Debug)]
+pub struct Fetched {
+    pub published: Published,
+    /// The label of the signing key slot.
+    pub signer: String,
+    pub time: Timestamp,
+}
+
+/// The name of a runbook or a file, and how its copying has ended.
+pub type Copied = (String, Result<(), EvidenceError>);
+
+/// Whether `name` is a valid runbook name. Names are used in file names and object keys.
+pub fn is_runbook_name(name: &str) -> bool {
+    name.len() <= 64
+        && name.starts_with(|first: char| first.is_ascii_lowercase())
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"_-".contains(&byte))
+}
+
+/// Names and files of the runbooks in a directory, sorted by name; empty if there is no directory.
+pub fn files(dir: &Path) -> Vec<(String, PathBuf)> {
+    let entries = std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
+    let named = |path: PathBuf| {
+        let name = path.file_name()?.to_str()?.strip_suffix(".toml")?.to_owned();
+        is_runbook_name(&name).then_some((name, path))
+    };
+    let mut files: Vec<(String, PathBuf)> = entries.filter_map(named).collect();
+    files.sort();
+    files
+}
+
+/// Reads a runbook file, rejecting it if it is world-writable.
+pub fn load(path: &Path) -> Result<String, RunbookError> {
+    let refuse = |why: &str| RunbookError::File { path: path.to_owned(), why: why.to_owned() };
+    let bytes = read_bounded(path, FILE_MAX_BYTES)?;
+    let is_open = std::fs::metadata(path).is_ok_and(|found| found.is_file() && found.mode() & 0o002 != 0);
+    if is_open {
+        return Err(refuse("can be written by anyone, so it is not used (see chmod o-w)"));
+    }
+    saved::text(&bytes).map_err(|why| refuse(&format!("cannot be read: {why}")))
+}
+
+/// The source of every readable runbook in a directory.
+pub fn texts(dir: &Path) -> BTreeMap<String, String> {
+    files(dir).into_iter().filter_map(|(name, path)| Some((name, load(&path).ok()?))).collect()
+}
+
+/// The source of the runbook `name` and of every runbook nested in it.
+pub fn closure(name: &str, dir: &Path) -> Result<BTreeMap<String, String>, RunbookError> {
+    let known = texts(dir);
+    let mut found = BTreeMap::new();
+    let mut open = vec![name.to_owned()];
+    while let Some(name) = open.pop() {
+        if found.contains_key(&name) {
+            continue;
+        }
+        let path = dir.join(format!("{name}.toml"));
+        let text = match known.get(&name) {
+            Some(text) => text.clone(),
+            None if path.exists() => load(&path)?,
+            None => return Err(RunbookError::NoRunbook { name, dir: dir.to_owned() }),
+        };
+        let (runbook, _) = read::read(&name, &text);
+        open.extend(runbook.nested().into_iter().map(|nested| nested.name.clone()));
+        found.insert(name, text);
+    }
+    Ok(found)
+}
+
+/// Versions of the runbook `name` in a repository, oldest first.
+pub fn versions(client: &Client, name: &str) -> Result<Vec<u64>, EvidenceError> {
+    let keys = evidence::list(client, &format!("{RUNBOOKS_PREFIX}{name}/"))?;
+    Ok(keys.iter().filter_map(|key| number_of(key.split().1)).collect())
+}
+
+pub fn published_names(client: &Client) -> Result<Vec<String>, EvidenceError> {
+    Ok(evidence::names(client, RUNBOOKS_PREFIX)?.into_iter().filter(|name| is_runbook_name(name)).collect())
+}
+
+/// The files that hosts have published to a repository, as `(file, host)` pairs.
+pub fn published_files(client: &Client) -> Result<Vec<(String, String)>, EvidenceError> {
+    let split = |name: String| name.split_once('@').map(|(file, host)| (file.to_owned(), host.to_owned()));
+    Ok(evidence::names(client, RUNBOOKS_PREFIX)?.into_iter().filter_map(split).collect())
+}
+
+/// Publishes a runbook as a new version, unless its text is unchanged. Returns the version and whether it is
+/// new. This machine remembers the version, so that `check` notices if it is deleted.
+pub fn publish(
+    repository: &Repository,
+    host: &str,
+    name: &str,
+    text: &str,
+    time: Timestamp,
+) -> Result<(u64, bool), EvidenceError> {
+    let published = store(repository.client(), repository.keyring(), host, name, text, time)?;
+    // Best effort: without the note, `check` detects a deletion only after it has seen the object.
+    let _ = noted::note(&repository.history_dir(), [key_of(name, published.0)?.to_string()]);
+    Ok(published)
+}
+
+/// Publishes in `target` the newest version of each runbook, and of each file of a host that `is_wanted`, that `source` has.
+/// One that was published in `target` later stays. Returns the names that were new there, or would be.
+pub fn copy(
+    (source, target): (&Repository, &Repository),
+    is_wanted: impl Fn(&str) -> bool,
+    is_dry_run: bool,
+) -> Result<Vec<Copied>, EvidenceError> {
+    let names = evidence::names(source.client(), RUNBOOKS_PREFIX)?.into_iter();
+    let copy = |name: &str| {
+        let theirs = fetch(source.client(), source.keyring(), name, None)?;
+        let ours = fetch(target.client(), target.keyring(), name, None).ok();
+        if ours.is_some_and(|ours| ours.published.text == theirs.published.text || ours.time > theirs.time) {
+            return Ok(false);
+        }
+        if !is_dry_run {
+            let host = target.keyring().host_or(name.split_once('@').map_or("copy", |(_, host)| host));
+            publish(target, &host, name, &theirs.published.text, theirs.time)?;
+        }
+        Ok(true)
+    };
+    let wanted = names.filter(|name| name.split_once('@').is_none_or(|(_, host)| is_wanted(host)));
+    let results = wanted.map(|name| (copy(&name), name)).filter(|(result, _)| !matches!(result, Ok(false)));
+    Ok(results.map(|(result, name)| (name, result.map(drop))).collect())
+}
+
+fn store(
+    client: &Client,
+    keyring: &Keyring,
+    host: &str,
+    name: &str,
+    text: &str,
+    time: Timestamp,
+) -> Result<(u64, bool), EvidenceError> {
+    keyring.need(Role::Restorer, "publishing a runbook or a configuration")?;
+    let latest = fetch(client, keyring, name, None);
+    let next = match &latest {
+        Ok(fetched) if fetched.published.text == text => return Ok((fetched.published.version, false)),
+        _ => versions(client, name)?.last().map_or(1, |last| last + 1),
+    };
+    let published = Published { name: name.to_owned(), version: next, text: text.to_owned() };
+    let new = New { key: &key_of(name, next)?, audience: Audience::Keepers, host, time };
+    evidence::put(client, keyring, &new, &published)?;
+    Ok((next, true))
+}
+
+fn key_of(name: &str, version: u64) -> Result<Key, EvidenceError> {
+    evidence::key(RUNBOOKS_PREFIX, &[name, &format!("{version:08}")])
+}
+
+/// The first untrusted runbook in `texts`: it matches neither a file in `dir` nor a published version.
+pub fn unknown<'a>(
+    texts: &'a BTreeMap<String, String>,
+    dir: Option<&Path>,
+    client: &Client,
+    keyring: &Keyring,
+) -> Result<Option<&'a str>, EvidenceError> {
+    for (name, text) in texts {
+        let file = dir.filter(|_| is_runbook_name(name)).map(|dir| dir.join(format!("{name}.toml")));
+        let is_here = file
+            .is_some_and(|file| load(&file).is_ok_and(|own| saved::is_same(own.as_bytes(), text.as_bytes())));
+        if !is_here && !is_published(client, keyring, name, text)? {
+            return Ok(Some(name));
+        }
+    }
+    Ok(None)
+}
+
+fn is_published(client: &Client, keyring: &Keyring, name: &str, text: &str) -> Result<bool, EvidenceError> {
+    if !is_runbook_name(name) {
+        return Ok(false);
+    }
+    for version in versions(client, name)?.into_iter().rev() {
+        match fetch(client, keyring, name, Some(version)) {
+            Ok(found) if found.published.text == text => return Ok(true),
+            // An invalid object must not hide the others.
+            Ok(_) | Err(EvidenceError::Damaged { .. } | EvidenceError::Signer { .. }) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(false)
+}
+
+/// A runbook from the repository: the newest version, or the requested one.
+pub fn fetch(
+    client: &Client,
+    keyring: &Keyring,
+    name: &str,
+    version: Option<u64>,
+) -> Result<Fetched, EvidenceError> {
+    let known = versions(client, name)?;
+    let wanted = version.or_else(|| known.last().copied()).unwrap_or(1);
+    let key = key_of(name, wanted)?;
+    let found = evidence::get_trusted::<Published>(client, keyring, &key, Role::Restorer)?;
+    let published = found.record.body;
+    if published.name != name || published.version != wanted {
+        return Err(EvidenceError::Damaged { key: key.to_string(), what: "it is another runbook".into() });
+    }
+    Ok(Fetched { published, signer: found.signer.label, time: found.record.time })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::{store, unknown};
+    use crate::runbook::fixture::{Site, TIME};
+
+    #[test]
+    fn a_text_is_known_that_is_here_or_was_ever_published_and_no_other() {
+        let Site { client, owner, .. } = Site::new();
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join("here.toml"), "mine").unwrap();
+        for text in ["first", "second"] {
+            store(&client, &owner, "any", "there", text, TIME).unwrap();
+        }
+        for (name, text, is_known) in [
+            ("here", "mine", true),
+            ("here", "theirs", false),
+            ("there", "first", true),
+            ("there", "second", true),
+            ("there", "third", false),
+            ("nowhere", "mine", false),
+            ("../here", "mine", false),
+        ] {
+            let texts = BTreeMap::from([(name.to_owned(), text.to_owned())]);
+            let found = unknown(&texts, Some(dir.path()), &client, &owner).unwrap();
+            assert_eq!(found.is_none(), is_known, "{name} {text}");
+        }
+        let texts = BTreeMap::from([("here".to_owned(), "mine".to_owned())]);
+        assert_eq!(unknown(&texts, None, &client, &owner).unwrap(), Some("here"));
+    }
+}

@@ -1,0 +1,109 @@
+//! Finds secrets in plain text.
+
+use std::ops::Range;
+
+use support::schema::mistake::Mistake;
+
+use crate::runbook::lint::names::settings;
+use crate::runbook::model::{Runbook, Setting};
+
+/// Prefixes of well-known kinds of secrets, and their descriptions.
+const MARKS: [(&str, &str); 10] = [
+    ("AGE-SECRET-KEY-1", "an age identity"),
+    ("-----BEGIN OPENSSH PRIVATE KEY", "an ssh key"),
+    ("-----BEGIN RSA PRIVATE KEY", "a private key"),
+    ("-----BEGIN PRIVATE KEY", "a private key"),
+    ("ghp_", "a GitHub token"),
+    ("xoxb-", "a Slack token"),
+    ("hooks.slack.com/services/", "a Slack webhook, whose address is its secret"),
+    ("AKIA", "an AWS access key"),
+    ("glpat-", "a GitLab token"),
+    ("SG.", "a SendGrid key"),
+];
+
+/// Words in names that suggest a secret.
+const WORDS: [&str; 9] = [
+    "password",
+    "passwd",
+    "passphrase",
+    "secret",
+    "token",
+    "api_key",
+    "apikey",
+    "private_key",
+    "authorization",
+];
+
+const ADVICE: &str =
+    "[secrets.NAME] with file, variable, command or credential, and { secret = \"NAME\" } here";
+
+/// Whether `name` suggests that its value is a secret.
+fn is_secret_name(name: &str) -> bool {
+    let name = name.to_lowercase().replace('-', "_");
+    WORDS.iter().any(|word| name.contains(word))
+}
+
+/// Everything that looks like a secret.
+pub fn check(runbook: &Runbook, source: &str) -> Vec<Mistake> {
+    let mut findings: Vec<Mistake> =
+        MARKS.iter().flat_map(|(mark, what)| marks(source, mark, what)).collect();
+    findings.extend(credentials_in_urls(source));
+    for step in runbook.all_steps() {
+        for setting in settings(step) {
+            if let Setting::Text(text) = &setting.value
+                && is_secret_name(&setting.name)
+                && text.is_plain()
+                && !text.text.is_empty()
+            {
+                let message = format!("`{}` of step {} is a secret in plain text", setting.name, step.id);
+                findings.push(Mistake::at(text.span.clone(), message).expected(ADVICE));
+            }
+        }
+    }
+    for variable in runbook.variables.iter().filter(|variable| is_secret_name(&variable.name)) {
+        let message = format!(
+            "the variable {} looks like a secret, and variables are written into the journal",
+            variable.name
+        );
+        findings.push(Mistake::at(variable.span.clone(), message).expected(ADVICE));
+    }
+    for input in runbook.inputs.iter().filter(|input| is_secret_name(&input.name)) {
+        let message =
+            format!("the input {} looks like a secret, and inputs are written into the journal", input.name);
+        findings.push(Mistake::at(input.span.clone(), message).expected(ADVICE));
+    }
+    findings
+}
+
+fn marks(source: &str, mark: &str, what: &str) -> Vec<Mistake> {
+    let is_word = |c: char| c.is_ascii_alphanumeric();
+    source
+        .match_indices(mark)
+        .filter(|(at, _)| !source[..*at].ends_with(is_word))
+        .filter(|(at, _)| source[at + mark.len()..].starts_with(|c: char| is_word(c) || c == '-'))
+        .filter_map(|(at, _)| {
+            let end = source[at..].find(['"', '\'', ' ', '\n']).map_or(source.len(), |len| at + len);
+            // A short match is just an ordinary word with the same prefix.
+            (end - at >= mark.len() + 8).then(|| found(at..at + mark.len(), what))
+        })
+        .collect()
+}
+
+/// Finds URLs of the form `scheme://user:password@host`.
+fn credentials_in_urls(source: &str) -> Vec<Mistake> {
+    source
+        .match_indices("://")
+        .filter_map(|(at, _)| {
+            let rest = &source[at + 3..];
+            let end = rest.find(['/', '"', '\'', ' ', '\n', '?']).unwrap_or(rest.len());
+            let (user, _) = rest[..end].rsplit_once('@')?;
+            let (_, password) = user.split_once(':')?;
+            (!password.is_empty() && !password.contains("{{"))
+                .then(|| found(at + 3..at + 3 + end, "a password in a URL"))
+        })
+        .collect()
+}
+
+fn found(span: Range<usize>, what: &str) -> Mistake {
+    Mistake::at(span, format!("{what} in plain text")).expected(ADVICE)
+}

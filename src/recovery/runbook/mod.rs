@@ -1,0 +1,36 @@
+//! Defines and executes runbooks, the ordered steps people and machines take in a disaster.
+//!
+//! A file is parsed (`read`) into a data model (`model`) and checked (`lint`). A run's journal (`record`)
+//! determines its state (`state`). `engine` executes the run, and records the start and result of each
+//! action. People's answers (`answer`) arrive as files. `services` defines what a run needs from higher
+//! layers. `evidence` uploads the journal to the repository and downloads answers; `claims` records in the
+//! repository who is running a runbook.
+
+pub mod answer;
+pub mod claims;
+pub mod engine;
+pub mod error;
+pub mod evidence;
+pub mod expr;
+pub mod library;
+pub mod link;
+pub mod lint;
+pub mod model;
+pub mod order;
+pub mod read;
+pub mod record;
+pub mod report;
+pub mod runs;
+pub mod schema;
+pub mod serve;
+pub mod services;
+pub mod shortfall;
+pub mod show;
+pub mod state;
+pub mod templates;
+
+#[cfg(test)]
+mod fixture;
+#[cfg(test)]
+#[path = "../../engine/store/tests/memory.rs"]
+pub mod memory;

@@ -1,0 +1,249 @@
+//! The data model of a runbook.
+//!
+//! Everything that lint may report carries its position in the file. Actions are plain data, which the engine
+//! executes.
+
+mod action;
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::Duration;
+
+use monitoring::notify::model::SecretSource;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::runbook::expr::{Expression, Template};
+pub use crate::runbook::model::action::{
+    Action, Approval, Asking, Backup, Choice, Command, Condition, Database, EvidenceForm, Executable, Http,
+    HttpCall, Manual, Nested, Notify, OnTimeout, OutputForm, Plan, Program, Recover, Rehearsal, Rescue,
+    Restore, Setting, Wait,
+};
+
+/// The required value of a runbook's `schema` key.
+pub const SCHEMA: &str = "lifeboat.runbook/1";
+
+#[derive(Clone, Debug, Default)]
+pub struct Runbook {
+    /// The runbook's name, taken from its file name.
+    pub name: String,
+    pub title: String,
+    /// The runbook's purpose and when to use it.
+    pub description: String,
+    /// The person responsible for the runbook.
+    pub owner: Option<String>,
+    /// The recovery time objective: the maximum duration of a recovery.
+    pub rto: Option<Duration>,
+    /// The recovery point objective: the maximum age of restored data.
+    pub rpo: Option<Duration>,
+    /// Values that a run needs.
+    pub inputs: Vec<Named<Input>>,
+    /// Named strings derived from the inputs.
+    pub variables: Vec<Named<Template>>,
+    pub secrets: Vec<Named<SecretSource>>,
+    /// Values returned to a parent runbook that runs this one as a step.
+    pub outputs: Vec<Named<Template>>,
+    /// The steps, in file order.
+    pub steps: Vec<Step>,
+}
+
+/// A value with a name, and the position of the name in the file.
+#[derive(Clone, Debug)]
+pub struct Named<T> {
+    pub name: String,
+    pub span: Range<usize>,
+    pub value: T,
+}
+
+/// A value that is requested when the runbook is run.
+#[derive(Clone, Debug)]
+pub struct Input {
+    pub kind: InputKind,
+    pub default: Option<Value>,
+    pub help: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum InputKind {
+    Text,
+    Integer,
+    Boolean,
+    /// An absolute path.
+    Path,
+    /// A duration, such as `90s`.
+    Duration,
+    /// One of these words.
+    Choice(Vec<String>),
+}
+
+/// The three phases of NIST SP 800-34.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Phase {
+    /// The incident is assessed, and people are notified.
+    #[default]
+    Activation,
+    /// Service is restored, on other machines or with restrictions.
+    Recovery,
+    /// The normal state is restored, and the disaster is declared over.
+    Reconstitution,
+}
+
+impl Phase {
+    pub const ALL: [Phase; 3] = [Phase::Activation, Phase::Recovery, Phase::Reconstitution];
+    pub const WORDS: &'static [&'static str] = &["activation", "recovery", "reconstitution"];
+
+    pub fn as_str(self) -> &'static str {
+        Self::WORDS[self as usize]
+    }
+
+    pub fn parse(word: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|phase| phase.as_str() == word)
+    }
+
+    pub fn title(self) -> &'static str {
+        match self {
+            Phase::Activation => "Activation and notification",
+            Phase::Recovery => "Recovery",
+            Phase::Reconstitution => "Reconstitution",
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct Step {
+    /// The step's id, unique within its runbook.
+    pub id: String,
+    /// The position of the id in the file.
+    pub span: Range<usize>,
+    pub title: String,
+    pub phase: Phase,
+    pub action: Action,
+    /// Overrides the run's repository, for an action that is a command of Lifeboat.
+    pub repository: Option<Template>,
+    /// Steps that must be done before this one.
+    pub needs: Vec<Named<()>>,
+    /// The condition for running the step; `None` if it always runs.
+    pub when: Option<Expression>,
+    /// The timeout for one attempt, or for a person to answer.
+    pub timeout: Option<Duration>,
+    pub retry: Retry,
+    /// The action to take if the last attempt fails.
+    pub on_failure: OnFailure,
+    /// The step that undoes this step in a rollback.
+    pub rollback: Option<Named<()>>,
+    /// Whether the step is safe to repeat. The default depends on its kind.
+    pub idempotent: Option<bool>,
+    /// Tests whether the step completed, if a crash has left it in doubt.
+    pub check: Option<Condition>,
+    pub drill: Drill,
+}
+
+/// How often and when a step is retried.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Retry {
+    /// Attempts beyond the first.
+    pub count: u32,
+    /// The delay before the second attempt.
+    pub backoff: Duration,
+    /// The multiplier for each subsequent delay.
+    pub factor: f64,
+    pub max: Duration,
+    /// The random variation of each delay, as a fraction from 0 to 1.
+    pub jitter: f64,
+}
+
+impl Default for Retry {
+    fn default() -> Self {
+        let (backoff, max) = (Duration::from_secs(5), Duration::from_secs(300));
+        Self { count: 0, backoff, factor: 2.0, max, jitter: 0.1 }
+    }
+}
+
+/// The action to take if a step fails permanently.
+#[derive(Clone, Debug, Default)]
+pub enum OnFailure {
+    /// The run stops here, and can be resumed.
+    #[default]
+    Halt,
+    /// The run continues; steps that need this one are skipped.
+    Continue,
+    /// Another step runs first; then the run continues.
+    Step(Named<()>),
+    /// All finished steps are undone in reverse order, and the run ends.
+    Rollback,
+}
+
+/// How a drill treats a step.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Drill {
+    /// The step runs as usual; messages are marked `[DRILL]`.
+    #[default]
+    Run,
+    Skip,
+    /// The step's messages go to these recipients instead.
+    Redirect(Vec<Template>),
+}
+
+impl Step {
+    /// The step's title, with all known values filled in.
+    pub fn title_with(&self, values: &serde_json::Value) -> String {
+        Template::of(self.title.as_str()).preview(values)
+    }
+
+    /// Whether the step may be repeated after a crash has left it in doubt.
+    pub fn may_repeat(&self) -> bool {
+        self.idempotent.unwrap_or_else(|| self.action.is_idempotent())
+    }
+
+    /// The child steps of a `parallel` step; empty for other kinds.
+    pub fn children(&self) -> &[Step] {
+        match &self.action {
+            Action::Parallel(steps) => steps,
+            _ => &[],
+        }
+    }
+
+    /// The steps that this step can trigger: its failure handler, escalation and rollback.
+    pub fn handlers(&self) -> impl Iterator<Item = &Named<()>> {
+        let failure = match &self.on_failure {
+            OnFailure::Step(step) => Some(step),
+            _ => None,
+        };
+        let escalate = self.action.asks().and_then(|asking| asking.escalate.as_ref());
+        failure.into_iter().chain(escalate).chain(&self.rollback)
+    }
+}
+
+impl Runbook {
+    /// Every step, with the children of a `parallel` step directly after their parent.
+    pub fn all_steps(&self) -> Vec<&Step> {
+        fn add<'a>(steps: &'a [Step], all: &mut Vec<&'a Step>) {
+            for step in steps {
+                all.push(step);
+                add(step.children(), all);
+            }
+        }
+        let mut all = Vec::new();
+        add(&self.steps, &mut all);
+        all
+    }
+
+    pub fn step(&self, id: &str) -> Option<&Step> {
+        self.all_steps().into_iter().find(|step| step.id == id)
+    }
+
+    /// The ids of steps that run only when another step triggers them.
+    pub fn handler_ids(&self) -> BTreeSet<String> {
+        self.all_steps().iter().flat_map(|step| step.handlers()).map(|name| name.name.clone()).collect()
+    }
+
+    /// The runbooks that this one runs as steps.
+    pub fn nested(&self) -> Vec<&Nested> {
+        let nested = |step: &&'_ Step| matches!(step.action, Action::Nested(_));
+        let steps = self.all_steps().into_iter().filter(nested);
+        steps
+            .filter_map(|step| if let Action::Nested(nested) = &step.action { Some(nested) } else { None })
+            .collect()
+    }
+}

@@ -1,0 +1,187 @@
+//! Parses a runbook, and finds every mistake in its syntax.
+//!
+//! Parsing continues after a mistake, so that all of them are reported at once. `lint` finds other mistakes,
+//! such as missing names, cycles and unencrypted secrets.
+
+mod reader;
+mod step;
+
+use std::collections::BTreeMap;
+
+use engine::base::duration;
+use monitoring::notify::model::SecretSource;
+use serde_json::Value as Json;
+use support::schema::check::{Key, Value, listed, parse};
+use support::schema::mistake::Mistake;
+use support::schema::values::integer;
+use toml::de::DeValue;
+
+use crate::runbook::expr::{Template, is_name};
+use crate::runbook::model::{Input, InputKind, Named, Phase, Runbook};
+use crate::runbook::read::reader::{Table, entry_template};
+use crate::runbook::schema::FILE;
+
+/// Maximum size of a runbook file, in bytes.
+pub const FILE_MAX_BYTES: u64 = 1 << 20;
+/// The most steps of one runbook, with those inside `parallel` steps.
+const STEPS_MAX: usize = 1000;
+
+/// Parses every runbook in `texts`, keyed by name, ignoring mistakes.
+pub fn read_all(texts: &BTreeMap<String, String>) -> BTreeMap<String, Runbook> {
+    texts.iter().map(|(name, text)| (name.clone(), read(name, text).0)).collect()
+}
+
+/// Parses as much of `source` as possible, and returns the runbook with its mistakes.
+pub fn read(name: &str, source: &str) -> (Runbook, Vec<Mistake>) {
+    let (document, mut mistakes) = parse(source, FILE);
+    let file = Table { table: document.get_ref(), span: 0..0, what: "the runbook".into() };
+    let mut runbook = Runbook {
+        name: name.to_owned(),
+        title: file.word("title").unwrap_or_default(),
+        description: file.word("description").unwrap_or_default(),
+        owner: file.word("owner"),
+        rto: file.duration("rto"),
+        rpo: file.duration("rpo"),
+        variables: templates(&file, "variables", &mut mistakes),
+        outputs: templates(&file, "outputs", &mut mistakes),
+        ..Runbook::default()
+    };
+    file.get("schema");
+    for (key, value) in file.entries("inputs") {
+        runbook.inputs.extend(input(key, value, &mut mistakes));
+    }
+    for (key, value) in file.entries("secrets") {
+        runbook.secrets.extend(secret(key, value, &mut mistakes));
+    }
+    runbook.steps = step::steps(&file, Phase::Activation, 0, &mut mistakes);
+    let too_many = runbook.all_steps().get(STEPS_MAX).map(|step| step.span.clone());
+    if let Some(span) = too_many {
+        mistakes = vec![Mistake::at(span, format!("a runbook has at most {STEPS_MAX} steps"))];
+        runbook.steps.clear();
+    }
+    if listed(file.get("step")).is_empty() {
+        mistakes.push(Mistake::at(0..0, "the runbook has no steps").expected("at least one [[step]]"));
+    }
+    (runbook, mistakes)
+}
+
+fn templates(table: &Table<'_, '_>, key: &'static str, mistakes: &mut Vec<Mistake>) -> Vec<Named<Template>> {
+    let entries = table.entries(key).into_iter();
+    entries.filter_map(|(key, value)| named(key, entry_template(value)?, mistakes)).collect()
+}
+
+/// Pairs `value` with the name `key`, or reports a mistake if expressions cannot use that name.
+fn named<T>(key: &Key<'_>, value: T, mistakes: &mut Vec<Mistake>) -> Option<Named<T>> {
+    let name = key.get_ref().to_string();
+    if is_name(&name) {
+        return Some(Named { name, span: key.span(), value });
+    }
+    let mistake = Mistake::at(key.span(), format!("no text or condition could refer to the name `{name}`"));
+    mistakes.push(mistake.expected("letters a-z, digits and _, beginning with a letter"));
+    None
+}
+
+fn input(key: &Key<'_>, value: &Value<'_>, mistakes: &mut Vec<Mistake>) -> Option<Named<Input>> {
+    let what = format!("[inputs.{}]", key.get_ref());
+    let table = Table { table: value.get_ref().as_table()?, span: key.span(), what };
+    let choices = table.texts("choices").into_iter().map(|choice| choice.name).collect();
+    let kind = match table.word("type").as_deref() {
+        Some("integer") => InputKind::Integer,
+        Some("boolean") => InputKind::Boolean,
+        Some("path") => InputKind::Path,
+        Some("duration") => InputKind::Duration,
+        Some("choice") => InputKind::Choice(choices),
+        _ => InputKind::Text,
+    };
+    if matches!(&kind, InputKind::Choice(choices) if choices.is_empty()) {
+        mistakes.push(Mistake::at(key.span(), format!("{} lacks the key `choices`", table.what)));
+    }
+    let default = table.get("default").and_then(|value| {
+        let read = match value.get_ref() {
+            DeValue::Boolean(flag) => Some(Json::from(*flag)),
+            DeValue::String(text) => Some(Json::from(text.as_ref())),
+            number => integer(number).map(Json::from),
+        };
+        let read = read.ok_or("it is of another type".to_owned()).and_then(|read| kind.take(read));
+        read.map_err(|why| {
+            let message = format!("`default` of {}: {why}", table.what);
+            mistakes.push(Mistake::at(value.span(), message).expected(kind.expected()));
+        })
+        .ok()
+    });
+    let help = table.word("description").unwrap_or_default();
+    named(key, Input { kind, default, help }, mistakes)
+}
+
+fn secret(key: &Key<'_>, value: &Value<'_>, mistakes: &mut Vec<Mistake>) -> Option<Named<SecretSource>> {
+    let table = Table { table: value.get_ref().as_table()?, span: key.span(), what: String::new() };
+    let program: Vec<String> = table.texts("command").into_iter().map(|word| word.name).collect();
+    let sources = [
+        table.word("file").map(|path| SecretSource::File(path.into())),
+        table.word("variable").map(SecretSource::Variable),
+        table.word("credential").map(SecretSource::Credential),
+        (!program.is_empty()).then_some(SecretSource::Program(program)),
+    ];
+    let mut sources = sources.into_iter().flatten();
+    match (sources.next(), sources.next()) {
+        (Some(source), None) => named(key, source, mistakes),
+        _ => {
+            let message =
+                format!("[secrets.{}] needs one of file, variable, command, credential", key.get_ref());
+            mistakes.push(Mistake::at(key.span(), message));
+            None
+        }
+    }
+}
+
+impl InputKind {
+    /// The names of all types.
+    pub const WORDS: &'static [&'static str] = &["text", "integer", "boolean", "path", "duration", "choice"];
+
+    /// A description of the type.
+    pub fn expected(&self) -> String {
+        match self {
+            InputKind::Text => "a text of one line".into(),
+            InputKind::Integer => "a whole number".into(),
+            InputKind::Boolean => "true or false".into(),
+            InputKind::Path => "an absolute path".into(),
+            InputKind::Duration => "a duration such as 90s or 1h30m".into(),
+            InputKind::Choice(choices) => format!("one of {}", choices.join(", ")),
+        }
+    }
+
+    /// Parses user input as this type.
+    pub fn parse(&self, text: &str) -> Result<Json, String> {
+        let value = match self {
+            InputKind::Integer => text.trim().parse::<i64>().map(Json::from).ok(),
+            InputKind::Boolean => match text.trim() {
+                "true" | "yes" => Some(Json::from(true)),
+                "false" | "no" => Some(Json::from(false)),
+                _ => None,
+            },
+            _ => Some(Json::from(text)),
+        };
+        value
+            .ok_or_else(|| format!("\"{text}\" is not {}", self.expected()))
+            .and_then(|value| self.take(value))
+    }
+
+    /// Returns the value if it has this type.
+    pub fn take(&self, value: Json) -> Result<Json, String> {
+        let fits = match (self, &value) {
+            (InputKind::Integer, Json::Number(number)) => number.is_i64(),
+            (InputKind::Boolean, Json::Bool(_)) => true,
+            (InputKind::Text, Json::String(text)) => !text.chars().any(char::is_control),
+            (InputKind::Path, Json::String(text)) => {
+                text.starts_with('/') && !text.chars().any(char::is_control)
+            }
+            (InputKind::Duration, Json::String(text)) => duration::parse(text).is_ok(),
+            (InputKind::Choice(choices), Json::String(text)) => choices.contains(text),
+            _ => false,
+        };
+        if fits { Ok(value) } else { Err(format!("{value} is not {}", self.expected())) }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,109 @@
+//! Reads values from TOML tables, each with its position.
+//!
+//! The schema check has already reported values of the wrong type. Here they are treated as missing, so that
+//! the rest of the runbook can still be checked.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use engine::base::duration;
+use support::schema::check::{Key, Value, texts};
+use support::schema::values::{integer, items, number};
+use toml::de::{DeTable, DeValue};
+
+use crate::runbook::expr::{Expression, Template};
+use crate::runbook::model::Named;
+
+#[cfg(test)]
+thread_local! {
+    /// Keys that were read, to be compared with the schema.
+    pub static ASKED: std::cell::RefCell<std::collections::BTreeSet<&'static str>> = Default::default();
+}
+
+/// A TOML table, with its position and a label for messages.
+#[derive(Clone)]
+pub struct Table<'t, 'i> {
+    pub table: &'t DeTable<'i>,
+    /// The position of the table, or of its name.
+    pub span: Range<usize>,
+    /// The table's label in messages, such as "step restore_db".
+    pub what: String,
+}
+
+impl<'t, 'i> Table<'t, 'i> {
+    pub fn get(&self, key: &'static str) -> Option<&'t Value<'i>> {
+        #[cfg(test)]
+        ASKED.with_borrow_mut(|asked| asked.insert(key));
+        self.table.get(key)
+    }
+
+    /// A string with its position.
+    pub fn text(&self, key: &'static str) -> Option<Named<()>> {
+        self.texts(key).into_iter().next()
+    }
+
+    /// A string without its position.
+    pub fn word(&self, key: &'static str) -> Option<String> {
+        self.text(key).map(|text| text.name)
+    }
+
+    /// A list of strings with their positions.
+    pub fn texts(&self, key: &'static str) -> Vec<Named<()>> {
+        let texts = texts(self.get(key)).into_iter();
+        texts.map(|(name, span)| Named { name: name.to_owned(), span, value: () }).collect()
+    }
+
+    pub fn template(&self, key: &'static str) -> Option<Template> {
+        self.templates(key).into_iter().next()
+    }
+
+    pub fn templates(&self, key: &'static str) -> Vec<Template> {
+        self.texts(key).into_iter().map(|text| Template { text: text.name, span: text.span }).collect()
+    }
+
+    pub fn expression(&self, key: &'static str) -> Option<Expression> {
+        self.text(key).map(|text| Expression { text: text.name, span: text.span })
+    }
+
+    pub fn bool(&self, key: &'static str) -> Option<bool> {
+        self.get(key)?.get_ref().as_bool()
+    }
+
+    pub fn duration(&self, key: &'static str) -> Option<Duration> {
+        duration::parse(&self.word(key)?).ok()
+    }
+
+    /// A list of integers, skipping any that are out of range for `T`.
+    pub fn integers<T: TryFrom<i64>>(&self, key: &'static str) -> Vec<T> {
+        let items = self.get(key).map(items).unwrap_or_default();
+        items.iter().filter_map(|item| T::try_from(integer(item.get_ref())?).ok()).collect()
+    }
+
+    pub fn number(&self, key: &'static str) -> Option<f64> {
+        number(self.get(key)?.get_ref())
+    }
+
+    /// A nested table.
+    pub fn table(&self, key: &'static str) -> Option<Table<'t, 'i>> {
+        let value = self.get(key)?;
+        let what = format!("`{key}` of {}", self.what);
+        Some(Table { table: value.get_ref().as_table()?, span: value.span(), what })
+    }
+
+    /// The entries of a table with user-defined keys. They are returned in file order, which is the order in
+    /// which a question shows its options.
+    pub fn entries(&self, key: &'static str) -> Vec<(&'t Key<'i>, &'t Value<'i>)> {
+        let table = self.get(key).and_then(|value| value.get_ref().as_table());
+        let mut entries: Vec<_> = table.into_iter().flat_map(|table| table.iter()).collect();
+        entries.sort_by_key(|(key, _)| key.span().start);
+        entries
+    }
+}
+
+/// An entry's value as a template, if it is a string.
+pub fn entry_template(value: &Value<'_>) -> Option<Template> {
+    match value.get_ref() {
+        DeValue::String(text) => Some(Template { text: text.to_string(), span: value.span() }),
+        _ => None,
+    }
+}

@@ -1,0 +1,343 @@
+//! The records in a run's journal. Each action is recorded before it starts, and its result afterwards.
+//!
+//! These records fully determine a run's state (`state`). They never contain secrets: steps refer to secrets
+//! only by name, and program output is redacted before it is recorded.
+
+use std::collections::BTreeMap;
+
+use engine::base::role::Role;
+use engine::base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::runbook::model::EvidenceForm;
+
+/// The schema of a run's first record.
+pub const SCHEMA: &str = "lifeboat.run/1";
+
+/// Whether a run is live or a drill.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Mode {
+    #[default]
+    Live,
+    /// A rehearsal, whose messages are marked as such.
+    Drill,
+}
+
+impl Mode {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Mode::Live => "live",
+            Mode::Drill => "drill",
+        }
+    }
+}
+
+/// The first record of a run.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Header {
+    /// Always [`SCHEMA`].
+    pub schema: String,
+    pub run: String,
+    pub runbook: String,
+    /// The source of the runbook and all nested runbooks, as of the start of the run.
+    pub texts: BTreeMap<String, String>,
+    pub inputs: BTreeMap<String, Value>,
+    pub mode: Mode,
+    /// The person who started the run.
+    pub operator: String,
+    pub host: String,
+    /// The version of lifeboat.
+    pub tool: String,
+}
+
+/// The `by` of a step that went on because nobody answered. These words are stored data.
+pub const BY_TIME_OUT: &str = "time-out";
+
+/// The kind of answer that a question needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum AskKind {
+    Approval,
+    Acknowledgement,
+    /// Confirmation that a manual step is done.
+    Manual,
+    /// A choice between options.
+    Choice,
+}
+
+/// A question that a person must answer.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Ask {
+    pub kind: AskKind,
+    pub question: String,
+    /// Who may answer; empty means anybody.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub who: Vec<String>,
+    /// The number of people who must answer.
+    pub quorum: u32,
+    /// Options with their descriptions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub options: Vec<(String, String)>,
+    pub evidence: EvidenceForm,
+    /// The time limit, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub within_ms: Option<u64>,
+}
+
+/// An action that a person can take on a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum OperatorAction {
+    Approve,
+    Refuse,
+    /// Acknowledge, or report a manual step as done.
+    Ack,
+    /// Report that a manual step cannot be done.
+    Fail,
+    Choose,
+    /// Treat a step in doubt as done.
+    Done,
+    /// Repeat a step that failed or is in doubt.
+    Repeat,
+    Abort,
+}
+
+impl OperatorAction {
+    /// The action in the past tense, to follow a name: "alice approved".
+    pub fn past(self) -> &'static str {
+        match self {
+            OperatorAction::Approve => "approved",
+            OperatorAction::Refuse => "refused",
+            OperatorAction::Ack => "acknowledged",
+            OperatorAction::Fail => "reported failure",
+            OperatorAction::Choose => "chose",
+            OperatorAction::Done => "said it is done",
+            OperatorAction::Repeat => "said to repeat it",
+            OperatorAction::Abort => "aborted the run",
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Answer {
+    /// A unique id, so that the answer is used only once however often it arrives.
+    pub id: String,
+    /// The step's path; empty if the answer applies to the whole run.
+    pub step: String,
+    pub deed: OperatorAction,
+    /// The name that the person gave.
+    pub by: String,
+    /// How the answer arrived: `command`, `link`, `terminal` or `repository`.
+    pub via: String,
+    pub time: Timestamp,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value: Option<String>,
+    /// A note, such as the person's observations.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file: Option<FileEvidence>,
+    /// The label and role of the signing key slot, if the answer came through the repository.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slot: Option<(String, Role)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FileEvidence {
+    /// The file's path on the sender's machine.
+    pub name: String,
+    pub bytes: u64,
+    /// The BLAKE3 hash of the contents, in hexadecimal.
+    pub hash: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum StepEnd {
+    Done,
+    Failed,
+    Skipped,
+}
+
+/// Why a step was skipped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Skip {
+    /// A step that it needs failed, or was blocked itself.
+    Blocked,
+    /// Its `when` is false.
+    Condition,
+    /// It has `drill = "skip"`.
+    Drill,
+}
+
+impl Skip {
+    /// Decodes the `error` of a skipped step in a journal that has no `skip`. These words are stored data.
+    pub fn of_older(error: &str) -> Self {
+        match error {
+            "this is a drill" => Skip::Drill,
+            _ if error.starts_with("it needs ") => Skip::Blocked,
+            _ => Skip::Condition,
+        }
+    }
+}
+
+impl StepEnd {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            StepEnd::Done => "done",
+            StepEnd::Failed => "failed",
+            StepEnd::Skipped => "skipped",
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RunEnd {
+    /// All necessary steps succeeded.
+    Done,
+    /// Finished, although some steps failed or were done only in part.
+    DoneWithFailures,
+    /// All finished steps were undone.
+    RolledBack,
+    /// Aborted by a person.
+    Aborted,
+}
+
+impl RunEnd {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            RunEnd::Done => "done",
+            RunEnd::DoneWithFailures => "done, with failures",
+            RunEnd::RolledBack => "rolled back",
+            RunEnd::Aborted => "aborted",
+        }
+    }
+}
+
+/// How a step has ended.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Ended {
+    pub step: String,
+    pub end: StepEnd,
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub output: Value,
+    /// The exit status or HTTP status.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status: Option<i64>,
+    /// Why the step failed, was skipped, or only partly succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// The person who decided the outcome.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
+    /// Why the step was skipped. Older journals have only `error`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub skip: Option<Skip>,
+}
+
+impl Ended {
+    pub fn new(path: &str, end: StepEnd, error: Option<String>) -> Self {
+        Self { step: path.to_owned(), end, output: Value::Null, status: None, error, by: None, skip: None }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "event", rename_all = "kebab-case")]
+pub enum Record {
+    Began(Box<Header>),
+    Resumed {
+        operator: String,
+        host: String,
+    },
+    /// An operator overrode the claim of another run or machine on the runbook.
+    PassedOver {
+        /// The run that held the claim, which may be this run.
+        run: String,
+        /// The person who held the claim.
+        operator: String,
+        host: String,
+        /// The reason given for overriding the claim.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        why: Option<String>,
+    },
+    /// A step is about to begin.
+    Intent {
+        /// The step's path: its id, prefixed with the ids of any enclosing `runbook` steps.
+        step: String,
+        kind: String,
+        title: String,
+        phase: String,
+        /// The attempt number, counted from 1.
+        attempt: u32,
+        /// A human-readable description of exactly what the step will do.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        what: Vec<String>,
+    },
+    /// An attempt failed and will be retried.
+    Retrying {
+        step: String,
+        error: String,
+        /// The delay before the next attempt, in milliseconds.
+        after_ms: u64,
+    },
+    Asked {
+        step: String,
+        ask: Ask,
+    },
+    /// A valid answer arrived.
+    Answered {
+        answer: Answer,
+    },
+    /// An invalid answer arrived.
+    Ignored {
+        answer: Answer,
+        why: String,
+    },
+    /// Nobody answered in time, so an escalation step was run.
+    Escalated {
+        step: String,
+        /// The escalation step.
+        with: String,
+    },
+    /// It is unknown whether a step was done.
+    Doubt {
+        step: String,
+        why: String,
+    },
+    /// A step that was in doubt has been resolved.
+    Settled {
+        step: String,
+        /// Whether the step was done.
+        done: bool,
+        /// How the doubt was resolved: by the step's check, by a person, or because repeating is safe.
+        how: String,
+    },
+    Ended(Ended),
+    /// The run has stopped until a person resumes it.
+    Halted {
+        step: String,
+        why: String,
+    },
+    RollingBack {
+        step: String,
+    },
+    Finished {
+        end: RunEnd,
+        /// The reason, if a person aborted the run.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        why: Option<String>,
+        /// The person who aborted the run, if any.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        by: Option<String>,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Entry {
+    pub time: Timestamp,
+    pub record: Record,
+}

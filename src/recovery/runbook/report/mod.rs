@@ -1,0 +1,280 @@
+//! A run's audit report: who did what and when, whether objectives were met, and any shortcomings.
+
+mod text;
+
+use std::time::Duration;
+
+use engine::base::duration::spell;
+use engine::base::error_kind::ErrorKind;
+use engine::base::hex;
+use engine::base::time::Timestamp;
+use serde::Serialize;
+
+use crate::runbook::model::{Phase, Runbook};
+use crate::runbook::record::{Mode, Record, RunEnd, Skip, StepEnd};
+pub use crate::runbook::report::text::{document, line};
+use crate::runbook::runs::Read;
+use crate::runbook::state::{Progress, RunState, StepState, between};
+
+/// A report: schema `lifeboat.runbook-report/1`.
+#[derive(Clone, Debug, Serialize)]
+pub struct Report {
+    /// Always `lifeboat.runbook-report/1`.
+    pub schema: &'static str,
+    pub run: String,
+    pub runbook: String,
+    pub title: String,
+    /// `live` or `drill`.
+    pub mode: &'static str,
+    pub state: &'static str,
+    /// `None` while the run is open.
+    #[serde(skip)]
+    pub end: Option<RunEnd>,
+    /// The person who started the run.
+    pub operator: String,
+    pub host: String,
+    pub began: Timestamp,
+    /// When the run ended or, if it is still open, the time of its last event.
+    pub ended: Timestamp,
+    pub total_seconds: f64,
+    /// Seconds of machine time; parallel steps are added up.
+    pub machine_seconds: f64,
+    /// Seconds spent waiting for people, summed over all steps.
+    pub people_seconds: f64,
+    /// Seconds spent in `wait` steps.
+    pub pause_seconds: f64,
+    /// Seconds until the last recovery step ended; null if there was no complete recovery.
+    pub recovered_seconds: Option<f64>,
+    /// The recovery time objective (RTO), in seconds.
+    pub rto_seconds: Option<u64>,
+    /// Whether the RTO was met; null if there is no RTO, or the run or its recovery did not complete.
+    pub rto_met: Option<bool>,
+    /// The recovery point objective (maximum age of restored data), in seconds.
+    pub rpo_seconds: Option<u64>,
+    pub phases: Vec<PhaseReport>,
+    /// The steps, in the order in which they began.
+    pub steps: Vec<StepReport>,
+    /// Human-readable descriptions of shortcomings.
+    pub gaps: Vec<String>,
+    pub timeline: Vec<Event>,
+    /// The number of lines in the journal, all of which were verified.
+    pub journal_lines: usize,
+    /// The hash of the last line, which covers all lines.
+    pub journal_head: String,
+    /// Lines in the repository's copy; null if it was not compared.
+    pub copied_lines: Option<usize>,
+}
+
+/// Added to sums, because the sum of an empty list is -0.0.
+const NOUGHT: f64 = 0.0;
+
+#[derive(Clone, Debug, Serialize)]
+pub struct PhaseReport {
+    pub phase: &'static str,
+    /// How many steps of this phase were started.
+    pub steps: usize,
+    /// Seconds from the start of the phase's first step to the end of its last.
+    pub seconds: f64,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct StepReport {
+    pub step: String,
+    pub title: String,
+    pub kind: String,
+    pub phase: String,
+    pub state: &'static str,
+    pub began: Timestamp,
+    pub ended: Option<Timestamp>,
+    pub seconds: f64,
+    pub people_seconds: f64,
+    pub attempts: u32,
+    /// The person who decided the outcome.
+    pub by: Option<String>,
+    /// Why the step failed or was skipped.
+    pub error: Option<String>,
+    /// The summary that the step's command printed.
+    pub summary: Option<String>,
+    /// False if the step was skipped without leaving work undone.
+    #[serde(skip)]
+    pub was_due: bool,
+}
+
+/// One line of the timeline.
+#[derive(Clone, Debug, Serialize)]
+pub struct Event {
+    pub time: Timestamp,
+    pub what: String,
+}
+
+/// The report of a run. `runbook` is the version recorded in its journal.
+pub fn report(read: &Read, runbook: Option<&Runbook>, copied_lines: Option<usize>) -> Report {
+    let state = &read.state;
+    let ended = state.end.as_ref().map_or(state.latest, |(_, time, _)| *time);
+    let seconds = |duration: Duration| duration.as_secs_f64();
+    let steps: Vec<StepReport> = state
+        .order
+        .iter()
+        .filter_map(|path| Some(step_report(path, state.steps.get(path)?, ended)))
+        .collect();
+    let is_pause = |step: &&StepReport| step.kind == "wait";
+    let is_composite = |step: &&StepReport| step.kind == "parallel" || step.kind == "runbook";
+    let machine = steps.iter().filter(|step| !is_pause(step) && !is_composite(step));
+    let rto = runbook.and_then(|runbook| runbook.rto);
+    let recovered = recovered(state, runbook);
+    let is_over = matches!(state.end, Some((RunEnd::Done | RunEnd::DoneWithFailures, _, _)));
+    Report {
+        schema: "lifeboat.runbook-report/1",
+        run: state.header.run.clone(),
+        runbook: state.header.runbook.clone(),
+        title: runbook.map(|runbook| runbook.title.clone()).unwrap_or_default(),
+        mode: state.header.mode.as_str(),
+        state: state.word(),
+        end: state.end.as_ref().map(|(end, ..)| *end),
+        operator: state.header.operator.clone(),
+        host: state.header.host.clone(),
+        began: state.began,
+        ended,
+        total_seconds: seconds(between(state.began, ended)),
+        machine_seconds: machine.map(|step| (step.seconds - step.people_seconds).max(0.0)).sum::<f64>()
+            + NOUGHT,
+        people_seconds: steps.iter().map(|step| step.people_seconds).sum::<f64>() + NOUGHT,
+        pause_seconds: steps.iter().filter(is_pause).map(|step| step.seconds).sum::<f64>() + NOUGHT,
+        recovered_seconds: recovered.map(seconds),
+        rto_seconds: rto.map(|rto| rto.as_secs()),
+        rto_met: rto.zip(recovered).filter(|_| is_over).map(|(rto, took)| took <= rto),
+        rpo_seconds: runbook.and_then(|runbook| runbook.rpo).map(|rpo| rpo.as_secs()),
+        phases: phases(state, ended),
+        gaps: gaps(read, rto, recovered),
+        steps,
+        timeline: read.entries.iter().map(|entry| Event { time: entry.time, what: line(entry) }).collect(),
+        journal_lines: read.entries.len(),
+        journal_head: hex::encode(&read.head),
+        copied_lines,
+    }
+}
+
+fn step_report(path: &str, step: &StepState, now: Timestamp) -> StepReport {
+    let end = step.ended.unwrap_or(now);
+    let people = match (&step.asked, step.ended) {
+        (Some(asked), None) => between(asked.first, now),
+        _ => step.people,
+    };
+    StepReport {
+        step: path.to_owned(),
+        title: step.title.clone(),
+        kind: step.kind.clone(),
+        phase: step.phase.clone(),
+        state: step.progress.as_str(),
+        began: step.began,
+        ended: step.ended,
+        seconds: between(step.began, end).as_secs_f64(),
+        people_seconds: people.as_secs_f64(),
+        attempts: step.attempts,
+        by: step.by.clone(),
+        error: step.error.clone(),
+        was_due: step.attempts > 0 || step.progress != Progress::Ended(StepEnd::Skipped) || is_omitted(step),
+        summary: step.output.get("summary").and_then(|text| text.as_str()).map(str::to_owned),
+    }
+}
+
+/// Whether skipping the step left work undone, unlike a branch that `when` did not take.
+fn is_omitted(step: &StepState) -> bool {
+    let restores = ["restore", "rescue", "database", "plan"].contains(&step.kind.as_str());
+    step.is_blocked() || (restores && step.skip == Some(Skip::Drill))
+}
+
+/// Whether a drill reduced this recovery step to a dry run, whose time says nothing about the objective.
+fn is_dry_run(state: &RunState, step: &StepState) -> bool {
+    state.header.mode == Mode::Drill && step.kind == "database" && step.phase == Phase::Recovery.as_str()
+}
+
+/// The time until the last recovery step ended. `None` if any of them failed (even in part), was omitted or
+/// was never reached, or if the run was rolled back.
+fn recovered(state: &RunState, runbook: Option<&Runbook>) -> Option<Duration> {
+    let has_unreached = runbook.is_some_and(|runbook| {
+        let handlers = runbook.handler_ids();
+        let mut due = runbook.steps.iter().filter(|step| !handlers.contains(&step.id));
+        due.any(|step| step.phase == Phase::Recovery && !state.steps.contains_key(&step.id))
+    });
+    let of_recovery = state.steps.values().filter(|step| step.phase == Phase::Recovery.as_str());
+    let is_whole = |step: &StepState| match step.progress {
+        Progress::Ended(StepEnd::Done) if is_dry_run(state, step) => false,
+        Progress::Ended(StepEnd::Done) => step.status != Some(i64::from(ErrorKind::Partial.exit_status())),
+        Progress::Ended(StepEnd::Skipped) => !is_omitted(step),
+        _ => false,
+    };
+    if has_unreached || state.rolling_back.is_some() || !of_recovery.clone().all(is_whole) {
+        return None;
+    }
+    let done = of_recovery.filter(|step| step.progress == Progress::Ended(StepEnd::Done));
+    done.filter_map(|step| step.ended).max().map(|last| between(state.began, last))
+}
+
+fn phases(state: &RunState, now: Timestamp) -> Vec<PhaseReport> {
+    let of = |phase: &'static Phase| {
+        let steps: Vec<&StepState> =
+            state.steps.values().filter(|step| step.phase == phase.as_str() && step.attempts > 0).collect();
+        let first = steps.iter().map(|step| step.began).min()?;
+        let last = steps.iter().map(|step| step.ended.unwrap_or(now)).max()?;
+        let seconds = between(first, last).as_secs_f64();
+        Some(PhaseReport { phase: phase.as_str(), steps: steps.len(), seconds })
+    };
+    Phase::ALL.iter().filter_map(of).collect()
+}
+
+fn gaps(read: &Read, rto: Option<Duration>, recovered: Option<Duration>) -> Vec<String> {
+    let state = &read.state;
+    let mut gaps = Vec::new();
+    if let (Some(rto), Some(took)) = (rto, recovered)
+        && took > rto
+    {
+        gaps.push(format!("recovery took {}, and the objective is {}", spell(took), spell(rto)));
+    }
+    for path in &state.order {
+        let Some(step) = state.steps.get(path) else { continue };
+        let why = step.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
+        match step.progress {
+            Progress::Ended(StepEnd::Failed) => gaps.push(format!("step {path} failed{why}")),
+            Progress::Ended(StepEnd::Skipped) if is_omitted(step) => {
+                gaps.push(format!("step {path} was skipped{why}"));
+            }
+            Progress::Ended(StepEnd::Done) if step.shortfall().is_some() => {
+                gaps.extend(step.shortfall().map(|short| format!("step {path} fell short: {}", short.why)));
+            }
+            Progress::Ended(StepEnd::Done) if is_dry_run(state, step) => gaps.push(format!(
+                "step {path} loaded nothing, because this is a drill; `lifeboat drill` tests the dump"
+            )),
+            Progress::Ended(_) if step.attempts > 1 => {
+                gaps.push(format!("step {path} took {} attempts", step.attempts));
+            }
+            Progress::Ended(_) => {}
+            other => gaps.push(format!("step {path} is {}{why}", other.as_str())),
+        }
+        if step.asked.as_ref().is_some_and(|asked| asked.escalated) {
+            gaps.push(format!("step {path}: nobody answered in time, so others were asked"));
+        }
+        if let Some(why) = step.output.get("not_told").and_then(|why| why.as_str()) {
+            gaps.push(format!("step {path} did not reach everybody: {why}"));
+        }
+        if step.has_timed_out() {
+            gaps.push(format!("step {path} continued although nobody answered"));
+        }
+    }
+    for entry in &read.entries {
+        match &entry.record {
+            Record::Settled { step, done, how } => {
+                let what = if *done { "it counts as done" } else { "it was repeated" };
+                gaps.push(format!("step {step} was in doubt after an interruption; {what} ({how})"));
+            }
+            Record::PassedOver { operator, host, why: None, .. } => {
+                gaps.push(format!("the claim of {operator} on {host} was overridden without a reason"));
+            }
+            Record::Ignored { answer, why } => {
+                gaps.push(format!("an answer of {} did not count: {why}", answer.by));
+            }
+            _ => {}
+        }
+    }
+    gaps
+}

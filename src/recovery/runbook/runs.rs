@@ -1,0 +1,258 @@
+//! Local storage of runs. Each run has a directory with its journal and an inbox for answers.
+//!
+//! The paths are `STATE/runs/<id>/journal` and `STATE/runs/<id>/inbox/`. The process that writes the journal
+//! holds its lock, so two processes never execute the same run. Unless explicitly requested, a second run of
+//! a runbook is refused until the first has ended.
+
+use std::path::{Path, PathBuf};
+
+use engine::base::hex;
+use engine::base::time::Timestamp;
+use engine::crypto::derive::random_bytes;
+use engine::sys::error::SysResult;
+use engine::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
+use engine::sys::journal::{self, Contents, Journal, JournalError};
+use engine::sys::lock::{Lock, LockError};
+
+use crate::runbook::error::RunbookError;
+use crate::runbook::record::{Entry, Header, Record};
+use crate::runbook::state::RunState;
+
+const REPOSITORY: &str = "repository";
+const ADDRESS_MAX_BYTES: u64 = 64 << 10;
+
+/// The runs of one state directory.
+#[derive(Clone, Debug)]
+pub struct Runs {
+    dir: PathBuf,
+}
+
+/// A run as read from its journal.
+#[derive(Clone, Debug)]
+pub struct Read {
+    pub entries: Vec<Entry>,
+    pub state: RunState,
+    /// The hash of the journal's last line.
+    pub head: [u8; 32],
+}
+
+impl Runs {
+    /// The runs below `state_dir`.
+    pub fn of(state_dir: &Path) -> Self {
+        Self { dir: state_dir.join("runs") }
+    }
+
+    pub fn root(&self) -> PathBuf {
+        self.dir.clone()
+    }
+
+    fn serve_file(&self) -> PathBuf {
+        self.dir.join("serve.url")
+    }
+
+    /// The URL of the server of answer links, while one runs.
+    pub fn served_url(&self) -> Option<String> {
+        let url = String::from_utf8(read_bounded(&self.serve_file(), ADDRESS_MAX_BYTES).ok()?).ok()?;
+        Some(url.trim().to_owned()).filter(|url| !url.is_empty())
+    }
+
+    pub fn set_served_url(&self, url: Option<&str>) -> SysResult<()> {
+        let file = self.serve_file();
+        url.map_or_else(|| remove_if_present(&file), |url| atomic_write(&file, url.as_bytes()))
+    }
+
+    pub fn dir(&self, run: &str) -> PathBuf {
+        self.dir.join(run)
+    }
+
+    pub fn journal(&self, run: &str) -> PathBuf {
+        self.dir(run).join("journal")
+    }
+
+    /// The directory in which answers to a run arrive.
+    pub fn inbox(&self, run: &str) -> PathBuf {
+        self.dir(run).join("inbox")
+    }
+
+    /// The repository last chosen for a run on this machine, if any was.
+    pub fn repository(&self, run: &str) -> SysResult<Option<String>> {
+        match read_bounded(&self.dir(run).join(REPOSITORY), ADDRESS_MAX_BYTES) {
+            Err(error) if error.is_not_found() => Ok(None),
+            read => Ok(Some(String::from_utf8_lossy(&read?).into_owned())),
+        }
+    }
+
+    pub fn set_repository(&self, run: &str, named: &str) -> SysResult<()> {
+        atomic_write(&self.dir(run).join(REPOSITORY), named.as_bytes())
+    }
+
+    pub fn ids(&self) -> Vec<String> {
+        let entries = std::fs::read_dir(&self.dir).into_iter().flatten().flatten();
+        let is_run = |name: &String| self.journal(name).exists();
+        let mut found: Vec<(Timestamp, String)> = entries
+            .filter_map(|entry| entry.file_name().into_string().ok())
+            .filter(is_run)
+            .map(|run| (self.began(&run).unwrap_or_default(), run))
+            .collect();
+        found.sort();
+        found.into_iter().map(|(_, run)| run).collect()
+    }
+
+    fn began(&self, run: &str) -> Option<Timestamp> {
+        journal::read(&self.journal(run)).ok()?.records.first().map(|record| record.time)
+    }
+
+    /// Resolves `spec`, which is a run id, an id prefix or `latest`.
+    pub fn find(&self, spec: &str) -> Result<String, RunbookError> {
+        let ids = self.ids();
+        if let Some(exact) = ids.iter().find(|id| *id == spec) {
+            return Ok(exact.clone());
+        }
+        let latest = || ids.last().filter(|_| spec == "latest");
+        let fits: Vec<&String> = ids.iter().filter(|id| !spec.is_empty() && id.starts_with(spec)).collect();
+        match (latest(), fits.as_slice()) {
+            (Some(latest), _) => Ok(latest.clone()),
+            (None, [one]) => Ok((*one).clone()),
+            (None, []) => Err(RunbookError::NoRun { spec: spec.to_owned() }),
+            (None, several) => Err(RunbookError::Ambiguous {
+                spec: spec.to_owned(),
+                runs: several.iter().map(|run| (*run).clone()).collect(),
+            }),
+        }
+    }
+
+    /// Reads a run, which may be active, and verifies its journal.
+    pub fn read(&self, run: &str) -> Result<Read, RunbookError> {
+        understand(run, &journal::read(&self.journal(run))?)
+    }
+
+    /// Whether a process is executing the run now.
+    pub fn is_active(&self, run: &str) -> bool {
+        matches!(Journal::open(&self.journal(run)), Err(JournalError::Busy { .. }))
+    }
+
+    pub fn open_runs(&self, runbook: Option<&str>) -> Vec<String> {
+        let is_open = |run: &String| {
+            self.read(run).is_ok_and(|read| {
+                runbook.is_none_or(|name| read.state.header.runbook == name) && read.state.end.is_none()
+            })
+        };
+        self.ids().into_iter().filter(is_open).collect()
+    }
+
+    /// Prevents others from starting runs of `runbook` on this machine while the lock is held.
+    pub fn lock(&self, runbook: &str) -> Result<Lock, RunbookError> {
+        create_private_dir(&self.dir)?;
+        Lock::acquire(&self.dir.join(format!("{runbook}.lock"))).map_err(|error| match error {
+            LockError::Busy { .. } => {
+                RunbookError::Busy { what: format!("another process is starting a run of {runbook}") }
+            }
+            LockError::Sys(error) => RunbookError::Sys(error),
+        })
+    }
+
+    /// Begins a run: creates its journal with the first record.
+    pub fn begin(&self, header: Header, time: Timestamp) -> Result<(Journal, RunState), RunbookError> {
+        let dir = self.dir(&header.run);
+        create_private_dir(&dir)?;
+        create_private_dir(&self.inbox(&header.run))?;
+        let mut journal = Journal::create(&self.journal(&header.run))?;
+        journal.append(time, &Record::Began(Box::new(header.clone())))?;
+        Ok((journal, RunState::begin(header, time)))
+    }
+
+    /// Resumes a run: steps that were running are now in doubt.
+    pub fn resume(
+        &self,
+        run: &str,
+        operator: &str,
+        host: &str,
+        time: Timestamp,
+    ) -> Result<(Journal, RunState), RunbookError> {
+        let opened = open_patiently(&self.journal(run));
+        let (mut journal, contents) = opened.map_err(|error| match error {
+            JournalError::Busy { .. } => RunbookError::Busy {
+                what: format!(
+                    "another process is carrying out run {run}; watch it with `lifeboat runbook status \
+                     {run} --watch`"
+                ),
+            },
+            error => RunbookError::Journal(error),
+        })?;
+        let mut state = understand(run, &contents)?.state;
+        if let Some((end, _, _)) = &state.end {
+            return Err(RunbookError::Over { run: run.to_owned(), how: end.as_str().to_owned() });
+        }
+        let record = Record::Resumed { operator: operator.to_owned(), host: host.to_owned() };
+        journal.append(time, &record)?;
+        state.apply(&Entry { time, record });
+        create_private_dir(&self.inbox(run))?;
+        Ok((journal, state))
+    }
+
+    /// Appends a run-level record before the run is resumed.
+    pub fn note(
+        journal: &mut Journal,
+        state: &mut RunState,
+        time: Timestamp,
+        record: Record,
+    ) -> Result<(), RunbookError> {
+        journal.append(time, &record)?;
+        state.apply(&Entry { time, record });
+        Ok(())
+    }
+
+    /// Takes over a run from another machine. A shorter local journal must be a prefix of `lines`.
+    pub fn adopt(&self, run: &str, lines: &[u8]) -> Result<(), RunbookError> {
+        create_private_dir(&self.dir(run))?;
+        let path = self.journal(run);
+        let own = std::fs::read(&path).unwrap_or_default();
+        if own.len() >= lines.len() {
+            return Ok(());
+        }
+        if !lines.starts_with(&own) {
+            let what = "the local journal and its copy in the repository have diverged".to_owned();
+            return Err(RunbookError::Record { run: run.to_owned(), what });
+        }
+        journal::verify(lines, run)?;
+        Ok(engine::sys::file::atomic_write(&path, lines)?)
+    }
+}
+
+/// Opens a journal for writing, with retries: other processes lock it briefly to see if it is in use.
+fn open_patiently(path: &Path) -> Result<(Journal, Contents), JournalError> {
+    const TRIES: u32 = 20;
+    for _ in 1..TRIES {
+        match Journal::open(path) {
+            Err(JournalError::Busy { .. }) => std::thread::sleep(std::time::Duration::from_millis(25)),
+            opened => return opened,
+        }
+    }
+    Journal::open(path)
+}
+
+/// Reconstructs a run's state from a verified journal.
+pub fn understand(run: &str, contents: &Contents) -> Result<Read, RunbookError> {
+    let unknown = |what: String| RunbookError::Record { run: run.to_owned(), what };
+    let mut entries = Vec::with_capacity(contents.records.len());
+    for line in &contents.records {
+        let record: Record =
+            line.parse().map_err(|error| unknown(format!("line {}: {error}", line.sequence + 1)))?;
+        entries.push(Entry { time: line.time, record });
+    }
+    let state =
+        RunState::of(&entries).ok_or_else(|| unknown("its first record is not the start of a run".into()))?;
+    // The run id is used in paths, so a journal from elsewhere must match the requested id.
+    if state.header.run != run {
+        return Err(unknown(format!("it is the journal of run {:?}", state.header.run)));
+    }
+    Ok(Read { entries, state, head: contents.head })
+}
+
+/// A new run's id: the runbook name, the date, and a random suffix.
+pub fn new_id(runbook: &str, now: Timestamp) -> String {
+    let day = chrono::DateTime::from_timestamp(now.seconds, 0)
+        .map(|time| time.format("%Y%m%d").to_string())
+        .unwrap_or_default();
+    format!("{runbook}-{day}-{}", hex::encode(&random_bytes::<3>()))
+}

@@ -1,0 +1,71 @@
+//! Services that a run needs from higher layers: messages, secrets, and lifeboat's own commands.
+//!
+//! Backups, restores and plans run as child `lifeboat` processes. This isolates their crashes from the run,
+//! makes the commands shown the ones that actually run, and lets each resume from its own journal.
+
+use engine::base::secret::SecretText;
+use engine::sys::command::Invocation;
+use engine::sys::home::Home;
+use monitoring::notify::event::Severity;
+use monitoring::notify::model::SecretSource;
+
+use crate::runbook::record::{Ask, Entry};
+use crate::runbook::state::RunState;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Message {
+    /// An idempotency key: a message submitted twice is sent only once.
+    pub id: String,
+    /// The run that sends it.
+    pub run: String,
+    /// Contacts, groups or channels.
+    pub to: Vec<String>,
+    pub title: String,
+    /// The text below the title.
+    pub text: String,
+    pub severity: Severity,
+    /// Whether the message is part of a drill, in which case the sender marks it as such.
+    pub is_drill: bool,
+    /// The question that the message asks, if any.
+    pub asks: Option<OpenQuestion>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct OpenQuestion {
+    pub run: String,
+    pub step: String,
+    pub ask: Ask,
+}
+
+/// The result of submitting a message.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Delivery {
+    /// The recipients who were, or may have been, reached.
+    pub recipients: Vec<String>,
+    /// Describes who was not reached and why. Delivery to them is retried.
+    pub unreached: Option<String>,
+}
+
+pub trait Services: Sync {
+    /// Queues a message durably, and waits briefly for its delivery. Each id is sent only once.
+    fn notify(&self, message: &Message) -> Result<Delivery, String>;
+
+    /// Prepares `lifeboat ARGUMENTS` with the same configuration and repository.
+    fn lifeboat(&self, arguments: &[String], repository: Option<&str>) -> Invocation;
+
+    fn secret(&self, source: &SecretSource) -> Result<SecretText, String>;
+
+    /// What `~` stands for in the paths of steps.
+    fn home(&self) -> Home {
+        Home::default()
+    }
+}
+
+/// Receives the events of a run.
+pub trait Watcher: Sync {
+    /// Called after a record was written, with the new state of the run.
+    fn on_entry(&self, entry: &Entry, state: &RunState);
+
+    /// Reports a message that is not recorded in the run's journal.
+    fn note(&self, text: &str);
+}

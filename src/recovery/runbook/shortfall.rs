@@ -1,0 +1,56 @@
+//! Says what is missing after a step in which one of Lifeboat's own commands succeeded only in part.
+
+use engine::base::error_kind::ErrorKind;
+use engine::text::format::counted;
+use serde_json::Value;
+
+const OWN_KINDS: [&str; 7] = ["recover", "backup", "restore", "rescue", "drill", "database", "plan"];
+/// Maximum entries of a restore that are named.
+const NAMED_MAX: usize = 5;
+
+/// How a step that counts as done fell short.
+pub struct Shortfall {
+    pub kind: ErrorKind,
+    pub why: String,
+}
+
+impl Shortfall {
+    /// The shortfall of a step of `step_kind`, whose command ended with `status` and printed `output`.
+    pub fn of(step_kind: &str, status: Option<i64>, output: &Value) -> Option<Self> {
+        let status = status.filter(|_| OWN_KINDS.contains(&step_kind))?;
+        let kind = ErrorKind::ALL.into_iter().find(|kind| i64::from(kind.exit_status()) == status)?;
+        let why = match (output["summary"].as_str(), kind, step_kind) {
+            (Some(summary), _, _) => summary.to_owned(),
+            (None, ErrorKind::Partial, "restore") => not_restored(output),
+            (None, ErrorKind::Partial, other) if other != "backup" => "a part of it was not done".to_owned(),
+            _ => kind.meaning().to_owned(),
+        };
+        Some(Self { kind, why })
+    }
+
+    /// The reason, if a part of the work is undone. A late or degraded step has done all of it.
+    pub fn missing(self) -> Option<String> {
+        matches!(self.kind, ErrorKind::Partial | ErrorKind::Damage).then_some(self.why)
+    }
+}
+
+/// What a `lifeboat.restore/1` lacks. The journal keeps only the counts of a long one.
+fn not_restored(restore: &Value) -> String {
+    let list = |name: &str| restore[name].as_array().cloned().unwrap_or_default();
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    let target = text(&restore["target"]);
+    let entries = [list("refusals"), list("incomplete")].concat();
+    let named = entries.iter().take(NAMED_MAX);
+    let mut lacks: Vec<String> = named
+        .map(|entry| {
+            format!("{}{}: {}", target.trim_end_matches('/'), text(&entry["path"]), text(&entry["why"]))
+        })
+        .collect();
+    let count: u64 =
+        ["refused", "incomplete_count"].into_iter().filter_map(|name| restore[name].as_u64()).sum();
+    if count > lacks.len() as u64 {
+        lacks.push(format!("{} in all, missing or incomplete", counted(count, "entry", "entries")));
+    }
+    lacks.extend(list("unmatched").iter().map(|pattern| format!("nothing matches {}", text(pattern))));
+    if lacks.is_empty() { "not everything was restored".to_owned() } else { lacks.join("; ") }
+}

@@ -1,0 +1,346 @@
+//! The state of a run, computed from its journal. Used by the run itself and by its observers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use engine::base::time::Timestamp;
+use serde_json::{Value, json};
+
+use crate::runbook::model::Action;
+use crate::runbook::read;
+use crate::runbook::record::{
+    Answer, Ask, BY_TIME_OUT, Ended, Entry, Header, OperatorAction, Record, RunEnd, Skip, StepEnd,
+};
+use crate::runbook::shortfall::Shortfall;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Progress {
+    /// The step is running, or was running when the journal ended.
+    #[default]
+    Running,
+    Waiting,
+    /// The step failed and will be retried.
+    Retrying,
+    /// A crash has left it unknown whether the step completed.
+    InDoubt,
+    Ended(StepEnd),
+}
+
+impl Progress {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Progress::Running => "running",
+            Progress::Waiting => "waiting",
+            Progress::Retrying => "retrying",
+            Progress::InDoubt => "in doubt",
+            Progress::Ended(end) => end.as_str(),
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct StepState {
+    pub kind: String,
+    pub title: String,
+    pub phase: String,
+    pub progress: Progress,
+    /// Attempts since the run began or was last resumed.
+    pub attempts: u32,
+    /// When the first attempt began.
+    pub began: Timestamp,
+    /// When the current attempt began.
+    pub attempt_began: Timestamp,
+    pub ended: Option<Timestamp>,
+    /// The open question.
+    pub asked: Option<Asked>,
+    pub output: Value,
+    /// The exit status of a command, or the status code of a response.
+    pub status: Option<i64>,
+    /// Why the step failed or was skipped.
+    pub error: Option<String>,
+    pub skip: Option<Skip>,
+    /// The person who decided the step's outcome.
+    pub by: Option<String>,
+    /// Time spent waiting for people.
+    pub people: Duration,
+    /// The id of the latest answer that asked for this step to be repeated.
+    pub repeated: Option<String>,
+}
+
+/// A question, open or answered.
+#[derive(Clone, Debug)]
+pub struct Asked {
+    pub ask: Ask,
+    /// When the question was asked, or asked again after an escalation.
+    pub since: Timestamp,
+    /// When the question was first asked.
+    pub first: Timestamp,
+    pub escalated: bool,
+    pub answers: Vec<Answer>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct RunState {
+    /// The run's first record.
+    pub header: Header,
+    pub began: Timestamp,
+    /// The time of the last event.
+    pub latest: Timestamp,
+    pub steps: BTreeMap<String, StepState>,
+    /// The paths of the steps, in the order in which they began.
+    pub order: Vec<String>,
+    /// How, when and why the run ended.
+    pub end: Option<(RunEnd, Timestamp, Option<String>)>,
+    /// The step at which the run has stopped, and why.
+    pub halted: Option<(String, String)>,
+    /// The step whose failure caused the rollback.
+    pub rolling_back: Option<String>,
+    /// Answers that have been processed.
+    pub taken: BTreeSet<String>,
+    /// Operators' decisions on steps that failed or are in doubt, by step path.
+    pub decisions: BTreeMap<String, Answer>,
+    /// The answer that ends the run, if there is one.
+    pub abort: Option<Answer>,
+    /// The person who started or last resumed the run.
+    pub operator: String,
+    pub host: String,
+}
+
+/// The time from `from` to `to`, or zero if `to` is earlier.
+pub fn between(from: Timestamp, to: Timestamp) -> Duration {
+    let nanos = |time: Timestamp| i128::from(time.seconds) * 1_000_000_000 + i128::from(time.nanos);
+    let nanos = (nanos(to) - nanos(from)).max(0);
+    Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
+}
+
+impl RunState {
+    /// Computes the state from `entries`; `None` if the first one is not the beginning of a run.
+    pub fn of(entries: &[Entry]) -> Option<Self> {
+        let (first, rest) = entries.split_first()?;
+        let Record::Began(header) = &first.record else { return None };
+        let mut state = Self::begin(header.as_ref().clone(), first.time);
+        rest.iter().for_each(|entry| state.apply(entry));
+        Some(state)
+    }
+
+    pub fn has_failed_steps(&self) -> bool {
+        self.steps.values().any(|step| step.progress == Progress::Ended(StepEnd::Failed))
+    }
+
+    /// One sentence for each step that was done only in part.
+    pub fn missing(&self) -> Vec<String> {
+        let sentence = |path: &String| {
+            let why = self.steps.get(path)?.shortfall()?.missing()?;
+            Some(format!("step {path} fell short: {why}"))
+        };
+        self.order.iter().filter_map(sentence).collect()
+    }
+
+    /// The state of a run that has just begun.
+    pub fn begin(header: Header, time: Timestamp) -> Self {
+        Self {
+            operator: header.operator.clone(),
+            host: header.host.clone(),
+            header,
+            began: time,
+            latest: time,
+            ..Self::default()
+        }
+    }
+
+    /// Updates the state with one more record.
+    pub fn apply(&mut self, entry: &Entry) {
+        let time = entry.time;
+        self.latest = self.latest.max(time);
+        match &entry.record {
+            Record::Began(_) => {}
+            Record::Resumed { operator, host } => self.resume(operator, host),
+            Record::Intent { step, kind, title, phase, attempt, .. } => {
+                let order = &mut self.order;
+                let known = self.steps.entry(step.clone()).or_insert_with(|| {
+                    order.push(step.clone());
+                    StepState::new(kind, title, phase, time)
+                });
+                (known.progress, known.attempts, known.attempt_began) = (Progress::Running, *attempt, time);
+                // A new attempt asks its question again: an earlier refusal or timeout no longer applies.
+                (known.ended, known.error, known.asked) = (None, None, None);
+                self.halted = None;
+                self.decisions.remove(step);
+            }
+            Record::Retrying { step, error, .. } => self.change(step, |known| {
+                known.progress = Progress::Retrying;
+                known.error = Some(error.clone());
+            }),
+            Record::Asked { step, ask } => self.change(step, |known| {
+                known.progress = Progress::Waiting;
+                known.asked = Some(Asked {
+                    ask: ask.clone(),
+                    since: time,
+                    first: time,
+                    escalated: false,
+                    answers: Vec::new(),
+                });
+            }),
+            Record::Answered { answer } => self.answer(answer),
+            Record::Ignored { answer, .. } => {
+                self.taken.insert(answer.id.clone());
+            }
+            Record::Escalated { step, .. } => self.change(step, |known| {
+                if let Some(asked) = &mut known.asked {
+                    (asked.escalated, asked.since) = (true, time);
+                }
+            }),
+            Record::Doubt { step, why } => self.change(step, |known| {
+                known.progress = Progress::InDoubt;
+                known.error = Some(why.clone());
+            }),
+            Record::Settled { .. } | Record::PassedOver { .. } => {}
+            Record::Ended(Ended { step, end, output, status, error, by, skip }) => {
+                self.change(step, |known| {
+                    if let Some(asked) = &known.asked {
+                        known.people = between(asked.first, time);
+                    }
+                    (known.progress, known.ended) = (Progress::Ended(*end), Some(time));
+                    (known.output, known.status) = (output.clone(), *status);
+                    (known.error, known.by) = (error.clone(), by.clone());
+                    let older = error.as_deref().filter(|_| *end == StepEnd::Skipped).map(Skip::of_older);
+                    known.skip = skip.or(older);
+                })
+            }
+            Record::Halted { step, why } => self.halted = Some((step.clone(), why.clone())),
+            Record::RollingBack { step } => self.rolling_back = Some(step.clone()),
+            Record::Finished { end, why, .. } => {
+                self.end = Some((*end, time, why.clone()));
+                self.halted = None;
+            }
+        }
+    }
+
+    /// Records that another process resumes the run: steps that were running are in doubt.
+    fn resume(&mut self, operator: &str, host: &str) {
+        (self.operator, self.host) = (operator.to_owned(), host.to_owned());
+        for step in self.steps.values_mut() {
+            if step.progress == Progress::Running {
+                step.progress = Progress::InDoubt;
+            }
+        }
+    }
+
+    fn change(&mut self, step: &str, change: impl FnOnce(&mut StepState)) {
+        let order = &mut self.order;
+        let known = self.steps.entry(step.to_owned()).or_insert_with(|| {
+            order.push(step.to_owned());
+            let (kind, phase) = declared(&self.header, step).unwrap_or_default();
+            StepState::new(kind, step, phase, self.latest)
+        });
+        change(known);
+    }
+
+    fn answer(&mut self, answer: &Answer) {
+        self.taken.insert(answer.id.clone());
+        match answer.deed {
+            OperatorAction::Abort => self.abort = Some(answer.clone()),
+            OperatorAction::Done | OperatorAction::Repeat => {
+                if let Some(step) =
+                    self.steps.get_mut(&answer.step).filter(|_| answer.deed == OperatorAction::Repeat)
+                {
+                    step.repeated = Some(answer.id.clone());
+                }
+                self.decisions.insert(answer.step.clone(), answer.clone());
+            }
+            _ => {
+                if let Some(asked) = self.steps.get_mut(&answer.step).and_then(|step| step.asked.as_mut()) {
+                    asked.answers.push(answer.clone());
+                }
+            }
+        }
+    }
+
+    /// How the step at `path` ended; `None` if it has not ended.
+    pub fn ended(&self, path: &str) -> Option<StepEnd> {
+        match self.steps.get(path)?.progress {
+            Progress::Ended(end) => Some(end),
+            _ => None,
+        }
+    }
+
+    /// Steps that wait for an answer or a decision.
+    pub fn waiting(&self) -> impl Iterator<Item = (&str, &StepState)> {
+        let open = |step: &StepState| matches!(step.progress, Progress::Waiting | Progress::InDoubt);
+        self.steps.iter().filter(move |(_, step)| open(step)).map(|(path, step)| (path.as_str(), step))
+    }
+
+    /// The values of finished steps that later steps at `prefix` (empty, or ending in `/`) can use.
+    pub fn visible(&self, prefix: &str) -> Value {
+        let mut steps = serde_json::Map::new();
+        for (path, step) in &self.steps {
+            let Some(id) = path.strip_prefix(prefix).filter(|id| !id.contains('/')) else { continue };
+            let end = if let Progress::Ended(end) = step.progress { Some(end) } else { None };
+            let seen = json!({
+                "output": step.output,
+                "state": step.progress.as_str(),
+                "done": end == Some(StepEnd::Done),
+                "failed": end == Some(StepEnd::Failed),
+                "skipped": end == Some(StepEnd::Skipped),
+                "error": step.error.clone().unwrap_or_default(),
+                "status": step.status.unwrap_or(0),
+                "by": step.by.clone().unwrap_or_default(),
+            });
+            steps.insert(id.to_owned(), seen);
+        }
+        Value::Object(steps)
+    }
+
+    pub fn word(&self) -> &'static str {
+        match (&self.end, &self.halted) {
+            (Some((end, _, _)), _) => end.as_str(),
+            (None, Some(_)) => "halted",
+            (None, None) if self.waiting().next().is_some() => "waiting",
+            (None, None) => "running",
+        }
+    }
+}
+
+/// The kind and phase of the step at `path`. The journal records them only for steps that start.
+fn declared(header: &Header, path: &str) -> Option<(&'static str, &'static str)> {
+    let (mut name, mut found) = (header.runbook.clone(), None);
+    for part in path.split('/') {
+        let (runbook, _) = read::read(&name, header.texts.get(&name)?);
+        let step = runbook.step(part.split('@').next()?)?;
+        found = Some((step.action.kind(), step.phase.as_str()));
+        if let Action::Nested(nested) = &step.action {
+            name.clone_from(&nested.name);
+        }
+    }
+    found
+}
+
+impl StepState {
+    /// Whether the step was skipped because a dependency failed.
+    pub fn is_blocked(&self) -> bool {
+        self.progress == Progress::Ended(StepEnd::Skipped) && self.skip == Some(Skip::Blocked)
+    }
+
+    /// Whether the step went on because nobody answered, and not on the word of a person of that name.
+    pub fn has_timed_out(&self) -> bool {
+        let mut answers = self.asked.iter().flat_map(|asked| &asked.answers);
+        self.by.as_deref() == Some(BY_TIME_OUT) && answers.all(|answer| answer.by != BY_TIME_OUT)
+    }
+
+    /// How the step fell short, if it counts as done.
+    pub fn shortfall(&self) -> Option<Shortfall> {
+        let is_done = self.progress == Progress::Ended(StepEnd::Done);
+        Shortfall::of(&self.kind, self.status.filter(|_| is_done), &self.output)
+    }
+
+    fn new(kind: &str, title: &str, phase: &str, time: Timestamp) -> Self {
+        Self {
+            kind: kind.to_owned(),
+            title: title.to_owned(),
+            phase: phase.to_owned(),
+            began: time,
+            attempt_began: time,
+            ..Self::default()
+        }
+    }
+}

@@ -1,0 +1,9 @@
+//! What several layers share: schemas of hand-written files, schedules, and the HTTP server.
+//! The modules of this crate are no interface: any release may change them.
+
+pub mod schedule;
+pub mod schema;
+pub mod web;
+
+#[cfg(test)]
+use testutils as _;

@@ -1,0 +1,223 @@
+//! Renders the systemd units and cron files that start scheduled runs.
+//!
+//! These files only name the run; its command line is built from the configuration when it starts.
+
+use std::path::{Path, PathBuf};
+
+use engine::text::escape;
+
+use crate::schedule::calendar::Calendar;
+use crate::schedule::quote::{self, unit_argument, unit_word};
+
+/// The first line of every generated file, which identifies the file as ours.
+pub const MARK: &str = "# Written by `lifeboat schedule install`";
+
+/// The task that reports missed objectives.
+pub const WATCH: &str = "watch";
+
+pub const CRON_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+const KEEP_SERVERS: &str = "# A server that a hook has started must outlive the backup.\nKillMode=process\n";
+const RESUME: &str = "# Resumes the project even if every process of the backup was killed.\n\
+    ExecStopPost=-/bin/sh -c 'test ! -e \"$$1\" || sh \"$$1\" orphaned' sh";
+/// What it takes to write among the files of other users, and to give them access to new ones.
+const GUEST: &str = " CAP_CHOWN CAP_FSETID CAP_DAC_OVERRIDE";
+const SERVICE: &str = include_str!("lifeboat.service");
+const TIMER: &str = include_str!("lifeboat.timer");
+const CRON: &str = include_str!("lifeboat.cron");
+const FILES: &str = include_str!("files.conf");
+const SYSTEM: &str = include_str!("system.conf");
+
+#[derive(Debug, thiserror::Error)]
+#[error("systemd and cron cannot be given the path {}: it is not printable text", escape::path(.0))]
+pub struct UnfitPath(PathBuf);
+
+/// The program that starts the runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scheduler {
+    Systemd,
+    Cron,
+}
+
+/// The permissions of a run on the machine.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Rights {
+    /// Read every file, and write only below these directories.
+    Files(Vec<PathBuf>),
+    /// Nearly all permissions of root.
+    System,
+}
+
+#[derive(Clone, Debug)]
+pub struct Task {
+    /// Such as `backup-home`. Only letters, digits, `-` and `_`, so it is safe in any file name.
+    pub name: String,
+    /// The arguments of `lifeboat`.
+    pub words: Vec<String>,
+    pub repository: String,
+    pub when: String,
+    pub calendar: Calendar,
+    pub rights: Rights,
+    /// The script that resumes what the task has paused, if it pauses anything.
+    pub resume: Option<PathBuf>,
+}
+
+/// The environment that all runs share.
+#[derive(Clone, Debug)]
+pub struct Installation {
+    pub program: PathBuf,
+    /// Names and values of environment variables.
+    pub variables: Vec<(&'static str, PathBuf)>,
+    /// Complete `LoadCredential=` and `LoadCredentialEncrypted=` lines.
+    pub credentials: Vec<String>,
+    pub state_dir: PathBuf,
+    pub cache_dir: PathBuf,
+    /// Whether the run writes to a directory owned by another user.
+    pub is_guest: bool,
+    /// Whether tasks run as root and use the system-wide directories.
+    pub is_root: bool,
+}
+
+impl Task {
+    /// The job that this task backs up; `None` if the task is not a backup.
+    pub fn job(&self) -> Option<&String> {
+        self.words.get(1).filter(|_| self.words[0] == "backup")
+    }
+
+    /// The name and contents of each file that `scheduler` needs for this task.
+    pub fn files(
+        &self,
+        scheduler: Scheduler,
+        installation: &Installation,
+    ) -> Result<Vec<(String, String)>, UnfitPath> {
+        let writable = match &self.rights {
+            Rights::Files(paths) if scheduler == Scheduler::Systemd && installation.is_root => &paths[..],
+            _ => &[],
+        };
+        let values = installation.variables.iter().map(|(_, value)| value);
+        let mut paths = values.chain(writable).chain([&installation.program]);
+        if let Some(path) = paths.find(|path| !quote::can_hold(path)) {
+            return Err(UnfitPath(path.clone()));
+        }
+        let name = &self.name;
+        Ok(match scheduler {
+            Scheduler::Systemd => {
+                let calendar = lines("OnCalendar=", &self.calendar.systemd);
+                vec![
+                    (format!("lifeboat-{name}.service"), self.service(installation)),
+                    (format!("lifeboat-{name}.timer"), self.fill(TIMER, &[("calendar", &calendar)])),
+                ]
+            }
+            Scheduler::Cron => vec![(format!("lifeboat-{name}"), self.cron(installation))],
+        })
+    }
+
+    /// Fills in each `{name}` of `template`. It takes one pass, so braces in a value stay as they are.
+    fn fill(&self, template: &str, values: &[(&str, &str)]) -> String {
+        let (what, when) = (quote::description(&self.words.join(" ")), quote::description(&self.when));
+        let own = [("what", what.as_str()), ("when", when.as_str()), ("name", self.name.as_str())];
+        let mut parts = template.split('{');
+        let mut text = parts.next().unwrap_or_default().to_owned();
+        for (name, rest) in parts.filter_map(|part| part.split_once('}')) {
+            let value = values.iter().chain(&own).find(|(known, _)| *known == name);
+            text.extend([value.map_or("", |(_, value)| *value), rest]);
+        }
+        text
+    }
+
+    fn service(&self, installation: &Installation) -> String {
+        let variable = |(name, value): &(&str, PathBuf)| unit_word(&format!("{name}={}", value.display()));
+        let variables: Vec<String> = installation.variables.iter().map(variable).collect();
+        let rights = match &self.rights {
+            _ if !installation.is_root => String::new(),
+            Rights::System => SYSTEM.to_owned(),
+            Rights::Files(writable) => {
+                // `-` makes a path optional, so the run still starts and can report a missing disk.
+                let paths = writable.iter().map(|path| unit_word(&format!("-{}", path.display())));
+                let paths = paths.collect::<Vec<_>>().join(" ");
+                let own = [&installation.state_dir, &installation.cache_dir];
+                let own = own.map(|path| unit_argument(&path.to_string_lossy())).join(" ");
+                let (more, no_setgid) = if installation.is_guest { (GUEST, "false") } else { ("", "true") };
+                self.fill(
+                    FILES,
+                    &[("override", more), ("no_setgid", no_setgid), ("own", &own), ("writable", &paths)],
+                )
+            }
+        };
+        let servers = if self.rights == Rights::System && self.job().is_some() { KEEP_SERVERS } else { "" };
+        let (program, variables) = (executable(&installation.program), lines("Environment=", &variables));
+        let resume = |script: &PathBuf| format!("{RESUME} {}\n", unit_argument(&script.to_string_lossy()));
+        let resume = self.resume.as_ref().map(resume).unwrap_or_default();
+        let rights = format!("{}\n{servers}{resume}{rights}", lines("", &installation.credentials));
+        let text =
+            self.fill(SERVICE, &[("program", &program), ("variables", &variables), ("rights", &rights)]);
+        format!("{}\n", text.trim_end())
+    }
+
+    /// The command with which cron runs the task, as a crontab spells it.
+    pub fn cron_command(&self, installation: &Installation) -> String {
+        let word = |path: &Path| quote::cron_word(&path.to_string_lossy());
+        let lock = word(&installation.state_dir.join(format!("schedule-{}.lock", self.name)));
+        let program = word(&installation.program);
+        // Without -o, a server that a hook starts would inherit the lock, and keep it.
+        format!("flock -n -o -E 11 {lock} nice -n 10 ionice -c 3 {program} schedule run {}", self.name)
+    }
+
+    /// Renders the cron file. Cron mails any output, so the command is silent on success, when busy (status
+    /// 11) and when not due (14).
+    fn cron(&self, installation: &Installation) -> String {
+        // `watch` sends its own alarms (status 5); cron would mail them again every hour.
+        let silent = if self.name == WATCH { "5|11" } else { "11|14" };
+        let command = format!(
+            "sleep $(shuf -n 1 -i 0-1200); mkdir -p -m 700 {}; out=$({} 2>&1) || case $? in {silent}) ;; \
+             *) echo \"$out\" ;; esac",
+            quote::cron_word(&installation.state_dir.to_string_lossy()),
+            self.cron_command(installation)
+        );
+        let user = if installation.is_root { "root " } else { "" };
+        let line = |fields: &String| format!("{fields} {user}{command}");
+        let variable = |(name, value): &(&str, PathBuf)| {
+            format!("{name}={}", quote::cron_value(&value.to_string_lossy()))
+        };
+        let variables = installation.variables.iter().map(variable).collect::<Vec<_>>().join("\n");
+        let lines = self.calendar.cron.iter().map(line).collect::<Vec<_>>().join("\n");
+        self.fill(CRON, &[("path", CRON_PATH), ("variables", &variables), ("lines", &lines)])
+    }
+}
+
+/// The configuration path set in a generated service or cron file.
+pub fn configuration_of(text: &str) -> Option<PathBuf> {
+    let value = |start: &str| text.lines().find_map(|line| line.strip_prefix(start));
+    let quoted = |start: &str| value(start)?.strip_suffix('"');
+    let of_cron = || quoted("LIFEBOAT_CONFIG=\"").or_else(|| value("LIFEBOAT_CONFIG=")).map(str::to_owned);
+    quoted("Environment=\"LIFEBOAT_CONFIG=").map(quote::of_unit_word).or_else(of_cron).map(PathBuf::from)
+}
+
+/// Whether a generated service may write into directories of other users.
+pub fn is_guest(text: &str) -> bool {
+    text.lines().any(|line| line.starts_with("CapabilityBoundingSet=") && line.ends_with(" CAP_DAC_OVERRIDE"))
+}
+
+/// The program that a generated service or cron file starts.
+pub fn program_of(text: &str) -> Option<PathBuf> {
+    let mut lines = text.lines().filter(|line| !line.starts_with('#') && !line.starts_with("Description="));
+    let (command, _) = lines.find_map(|line| line.rsplit_once(" schedule run "))?;
+    if let Some(command) = command.strip_suffix('"') {
+        let word = command.strip_prefix("ExecStart=\"").or_else(|| Some(command.split_once(" sh \"")?.1))?;
+        return Some(quote::of_unit_word(&word.replace("$$", "$")).into());
+    }
+    Some(quote::of_cron_word(command.split_once("ionice -c 3 ")?.1).into())
+}
+
+/// The program part of a systemd command. Uses `sh` if the path has characters that systemd refuses.
+fn executable(path: &Path) -> String {
+    let text = path.to_string_lossy();
+    if text.contains(['\'', '"', '\\', '$']) {
+        format!("/bin/sh -c 'exec \"$$@\"' sh {}", unit_argument(&text))
+    } else {
+        unit_word(&text)
+    }
+}
+
+fn lines(key: &str, values: &[String]) -> String {
+    values.iter().map(|value| format!("{key}{value}")).collect::<Vec<_>>().join("\n")
+}

@@ -1,0 +1,72 @@
+//! Quotes names and paths for systemd units and cron files, and reads them back.
+//!
+//! Both formats are made of lines, and neither can hold a control character in every place where a path
+//! stands. Callers refuse such paths first, with [`can_hold`].
+
+use std::path::Path;
+
+use engine::text::escape;
+
+pub fn can_hold(path: &Path) -> bool {
+    path.to_str().is_some_and(|text| !text.contains(char::is_control))
+}
+
+/// Any text as a unit's description, or as a comment. A backslash at the end would continue the line.
+pub fn description(text: &str) -> String {
+    escape::text(text).replace('\\', "\\\\").replace('%', "%%")
+}
+
+/// One word of a unit's setting; see systemd.syntax(7).
+pub fn unit_word(word: &str) -> String {
+    format!("\"{}\"", word.replace('\\', "\\\\").replace('"', "\\\"").replace('%', "%%"))
+}
+
+/// One argument of a unit's command, where `$` names a variable.
+pub fn unit_argument(word: &str) -> String {
+    unit_word(&word.replace('$', "$$"))
+}
+
+/// Undoes [`unit_word`], given what stands between the quotes.
+pub fn of_unit_word(inside: &str) -> String {
+    let mut chars = inside.chars();
+    std::iter::from_fn(|| {
+        chars.next().and_then(|c| if matches!(c, '\\' | '%') { chars.next() } else { Some(c) })
+    })
+    .collect()
+}
+
+/// One word of a command in a crontab. Cron ends the command at `%`, and has its own ideas about a backslash
+/// before `%` or another backslash, so none stands there.
+pub fn cron_word(word: &str) -> String {
+    let mut quoted = "'".to_owned();
+    for c in word.chars() {
+        match c {
+            '\'' => quoted.push_str("'\\''"),
+            '\\' => quoted.push_str("\\''"),
+            '%' => quoted.push_str("\\%"),
+            c => quoted.push(c),
+        }
+    }
+    quoted + "'"
+}
+
+/// Undoes [`cron_word`].
+pub fn of_cron_word(quoted: &str) -> String {
+    let (mut word, mut is_inside) = (String::new(), false);
+    let quoted = quoted.replace("\\%", "%");
+    let mut chars = quoted.chars();
+    while let Some(c) = chars.next() {
+        match c {
+            '\'' => is_inside = !is_inside,
+            '\\' if !is_inside => word.extend(chars.next()),
+            c => word.push(c),
+        }
+    }
+    word
+}
+
+/// The value of a variable in a crontab. Quotes cannot be escaped there, but are needed only for spaces at
+/// the ends.
+pub fn cron_value(value: &str) -> String {
+    if value.contains('"') { value.to_owned() } else { format!("\"{value}\"") }
+}

@@ -1,0 +1,180 @@
+//! Schemas for hand-written files (the configuration, plan files, runbooks).
+//!
+//! A schema table lists every key with its type and purpose. Both the validation of a file (`check`) and its
+//! manual page are derived from that table, so they always agree on the keys. Errors and "did you mean"
+//! suggestions are in `mistake`. The types here are shared by all files; each file adds its own as functions.
+
+pub mod check;
+pub mod doubts;
+pub mod keys;
+pub mod mistake;
+pub mod values;
+
+use toml::de::DeValue;
+
+/// The description of a list of patterns.
+pub const PATTERNS: &str = "a list of patterns in gitignore syntax, such as [\"*.tmp\", \"/cache/\"]";
+
+/// Validates a string; the error says why it cannot be used.
+pub type Validator = fn(&str) -> Result<(), String>;
+
+/// The type of a value.
+#[derive(Clone, Copy, Debug)]
+pub enum Kind {
+    Text,
+    /// A list of strings. As with all lists, a single item may be written without brackets.
+    Texts,
+    /// A path. `~` and `$HOME` are the home directory; relative paths start at the file's directory.
+    Path,
+    /// A list of such paths.
+    Paths,
+    /// A string that must pass a check, with a human-readable description of what is expected.
+    Checked(&'static str, Validator),
+    /// A list of `Checked` strings.
+    CheckedList(&'static str, Validator),
+    Word(&'static [&'static str]),
+    /// A list of words chosen from a fixed set.
+    Words(&'static [&'static str]),
+    /// The name of a table of one of the given kinds in the same file, such as `[repository.NAME]`.
+    Name(&'static [&'static str]),
+    /// A list of such names.
+    Names(&'static [&'static str]),
+    /// `true` or `false`.
+    Bool,
+    /// An integer in an inclusive range.
+    Integer(i64, i64),
+    /// A list of such numbers.
+    Integers(i64, i64),
+    /// A number in an inclusive range.
+    Number(f64, f64),
+    /// A number of bytes, or text such as `"100M"`.
+    Size,
+    /// Text such as `"90s"`.
+    Duration,
+    /// A table with keys of its own.
+    Table(&'static [Field]),
+    /// Tables in a list: `[[repository.main.replica]]`.
+    List(&'static [Field]),
+    /// A table, or a list of tables: `notify = { to = "oncall" }`.
+    Rules(&'static [Field]),
+    /// A list of tables that have the same keys as the enclosing table.
+    Nested,
+    /// Tables, each with a name of its own: `[job.home]`.
+    Named(&'static [Field]),
+    /// A table of strings with arbitrary keys: `{ LANG = "C" }`.
+    Map,
+    /// A tag that selects the variant of the enclosing table, and so which other keys are allowed.
+    Variant(&'static [Variant]),
+    /// Any value that passes a check, with a human-readable description of what is expected.
+    Value(&'static str, fn(&DeValue<'_>) -> Result<(), String>),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Field {
+    pub name: &'static str,
+    pub kind: Kind,
+    /// The key's description in the manual.
+    pub help: &'static str,
+    pub is_required: bool,
+    /// True for a key of an earlier release. It is accepted, but neither documented nor suggested.
+    pub is_former: bool,
+}
+
+/// A kind of table, with the keys that only this kind has.
+#[derive(Clone, Copy, Debug)]
+pub struct Variant {
+    pub word: &'static str,
+    /// What an earlier release called it; accepted, but neither documented nor suggested.
+    pub former_word: Option<&'static str>,
+    /// The variant's description in the manual.
+    pub help: &'static str,
+    /// The variant's keys, in groups that can be shared between variants.
+    pub fields: &'static [&'static [Field]],
+}
+
+/// An optional key.
+pub const fn field(name: &'static str, kind: Kind, help: &'static str) -> Field {
+    Field { name, kind, help, is_required: false, is_former: false }
+}
+
+pub const fn required(name: &'static str, kind: Kind, help: &'static str) -> Field {
+    Field { name, kind, help, is_required: true, is_former: false }
+}
+
+/// A key of an earlier release.
+pub const fn former(name: &'static str, kind: Kind) -> Field {
+    Field { name, kind, help: "", is_required: false, is_former: true }
+}
+
+pub const fn variant(word: &'static str, help: &'static str, fields: &'static [&'static [Field]]) -> Variant {
+    Variant { word, former_word: None, help, fields }
+}
+
+impl Variant {
+    pub const fn formerly(self, word: &'static str) -> Self {
+        Self { former_word: Some(word), ..self }
+    }
+
+    pub fn is_called(&self, word: Option<&str>) -> bool {
+        word.is_some_and(|word| word == self.word || Some(word) == self.former_word)
+    }
+}
+
+impl Kind {
+    /// Describes the type for the manual and for error messages.
+    pub fn expected(self) -> String {
+        match self {
+            Kind::Text => "text in quotes".into(),
+            Kind::Texts => "a list of texts, such as [\"one\", \"two\"]".into(),
+            Kind::Path => "a path in quotes".into(),
+            Kind::Paths => "a list of paths, such as [\"/etc\", \"/home\"]".into(),
+            Kind::Checked(expected, _) | Kind::CheckedList(expected, _) | Kind::Value(expected, _) => {
+                expected.into()
+            }
+            Kind::Word([only]) => format!("\"{only}\""),
+            Kind::Word(words) => format!("one of {}", words.join(", ")),
+            Kind::Words(words) => format!("a list of some of {}", words.join(", ")),
+            Kind::Name(sorts) => format!("the name of a {} of this file", either(sorts)),
+            Kind::Names(sorts) => format!("a list of names of {}s of this file", sorts.join("s, ")),
+            Kind::Bool => "true or false".into(),
+            Kind::Integer(low, high) if high == i64::MAX => format!("a whole number, at least {low}"),
+            Kind::Integer(low, high) => format!("a whole number from {low} to {high}"),
+            Kind::Integers(low, high) => format!("a list of whole numbers from {low} to {high}"),
+            Kind::Number(low, high) => format!("a number from {low} to {high}"),
+            Kind::Size => "a size such as \"100M\", or a number of bytes".into(),
+            Kind::Duration => "a duration such as \"90s\" or \"1h30m\"".into(),
+            Kind::Table(_) => "a table".into(),
+            Kind::List(_) | Kind::Nested => "a list of tables, each with a header in double brackets".into(),
+            Kind::Rules(_) => "a table, or a list of tables".into(),
+            Kind::Named(_) => "tables, each with a unique name in its header".into(),
+            Kind::Map => "a table of texts, such as { LANG = \"C\" }".into(),
+            Kind::Variant(variants) => {
+                format!("one of {}", variants.iter().map(|one| one.word).collect::<Vec<_>>().join(", "))
+            }
+        }
+    }
+}
+
+/// Joins alternatives, as in `contact, group or channel`.
+fn either(words: &[&str]) -> String {
+    match words {
+        [first @ .., last] if !first.is_empty() => format!("{} or {last}", first.join(", ")),
+        words => words.concat(),
+    }
+}
+
+/// Joins groups of keys into one table. `N` is the total number of keys.
+pub const fn join<const N: usize>(groups: &[&[Field]]) -> [Field; N] {
+    let mut all = [groups[0][0]; N];
+    let (mut at, mut group) = (0, 0);
+    while group < groups.len() {
+        let mut next = 0;
+        while next < groups[group].len() {
+            all[at] = groups[group][next];
+            (at, next) = (at + 1, next + 1);
+        }
+        group += 1;
+    }
+    assert!(at == N, "N is the number of all fields"); // Can only fail at compile time.
+    all
+}

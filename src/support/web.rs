@@ -1,0 +1,157 @@
+//! The one web server, behind the metrics, `browse` and the links by which people answer.
+//!
+//! No client can hold up another. Each connection has a task and a deadline of its own, and when there are
+//! too many, the oldest gives way: turning away the newest would hand the server to whoever came first and
+//! says nothing. Exempt is a connection that is held for a known client.
+//!
+//! It speaks plain HTTP; for TLS or a password, put a proxy in front of it.
+
+use std::convert::Infallible;
+use std::error::Error;
+use std::io;
+use std::net::SocketAddr;
+use std::pin::pin;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use engine::base::monitor::Interrupt;
+use engine::sys::parallel::lock;
+use http_body_util::Full;
+use hyper::body::{Body, Bytes, Incoming};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Request, Response};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
+
+/// How long the head of a request may take to arrive; the whole exchange gets twice as long.
+const REQUEST_LIMIT: Duration = Duration::from_secs(20);
+const CONNECTIONS_MAX: usize = 128;
+const HEAD_MAX_BYTES: usize = 64 << 10;
+/// How often to check for an interrupt.
+const INTERRUPT_EVERY: Duration = Duration::from_millis(200);
+
+pub type Answer = Response<Full<Bytes>>;
+
+/// Answers requests until it is interrupted.
+pub fn serve<F: Future<Output = Answer> + Send + 'static>(
+    listener: std::net::TcpListener,
+    interrupt: &Interrupt,
+    answer: impl Fn(Request<Incoming>) -> F + Clone + Send + 'static,
+) -> io::Result<()> {
+    serve_until(listener, interrupt, || false, move |request, _| answer(request))
+}
+
+/// Like [`serve`], with bodies of any kind. Once it `is_done`, it lets the connections that were held finish.
+pub fn serve_until<F, B>(
+    listener: std::net::TcpListener,
+    interrupt: &Interrupt,
+    is_done: impl Fn() -> bool,
+    answer: impl Fn(Request<Incoming>, Connection) -> F + Clone + Send + 'static,
+) -> io::Result<()>
+where
+    F: Future<Output = Response<B>> + Send + 'static,
+    B: Body<Data = Bytes, Error: Into<Box<dyn Error + Send + Sync>>> + Send + 'static,
+{
+    listener.set_nonblocking(true)?;
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
+    runtime.block_on(async {
+        let listener = TcpListener::from_std(listener)?;
+        let mut open: Vec<(Connection, JoinHandle<()>)> = Vec::new();
+        while !interrupt.is_set() {
+            let accepted = timeout(INTERRUPT_EVERY, listener.accept()).await;
+            open.retain(|(_, task)| !task.is_finished());
+            if is_done() && open.iter().all(|(one, _)| matches!(one.stage(), Stage::Unknown(_))) {
+                break;
+            }
+            let Ok(accepted) = accepted else { continue };
+            let first = (0..open.len()).map(|at| (open[at].0.stage(), at)).min();
+            // `accept` fails when there are too many open files.
+            if (accepted.is_err() || open.len() >= CONNECTIONS_MAX)
+                && let Some((_, at)) = first.filter(|(stage, _)| *stage != Stage::Held)
+            {
+                let (_, oldest) = open.swap_remove(at);
+                oldest.abort();
+                // Its descriptor is free once it has ended.
+                let _ = oldest.await;
+            } else if accepted.is_err() {
+                sleep(INTERRUPT_EVERY).await;
+            }
+            let Ok((stream, peer)) = accepted else { continue };
+            let Ok(local) = stream.local_addr() else { continue };
+            let connection =
+                Connection { peer, local, stage: Arc::new(Mutex::new(Stage::Unknown(Instant::now()))) };
+            open.push((connection.clone(), tokio::spawn(exchange(stream, connection, answer.clone()))));
+        }
+        Ok(())
+    })
+}
+
+async fn exchange<F, B>(
+    stream: TcpStream,
+    connection: Connection,
+    answer: impl Fn(Request<Incoming>, Connection) -> F,
+) where
+    F: Future<Output = Response<B>>,
+    B: Body<Data = Bytes, Error: Into<Box<dyn Error + Send + Sync>>> + 'static,
+{
+    let own = connection.clone();
+    let service = service_fn(move |request| {
+        let answered = answer(request, own.clone());
+        async { Ok::<_, Infallible>(answered.await) }
+    });
+    let mut server = http1::Builder::new();
+    server.timer(TokioTimer::new()).header_read_timeout(REQUEST_LIMIT).max_buf_size(HEAD_MAX_BYTES);
+    let mut served =
+        pin!(server.keep_alive(false).half_close(true).serve_connection(TokioIo::new(stream), service));
+    // Clients that disconnect are ignored.
+    while let Some(left) = connection.time_left()
+        && timeout(left, &mut served).await.is_err()
+    {}
+}
+
+/// In the order in which connections give way.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    Unknown(Instant),
+    Released(Instant),
+    Held,
+}
+
+#[derive(Clone, Debug)]
+pub struct Connection {
+    pub peer: SocketAddr,
+    pub local: SocketAddr,
+    stage: Arc<Mutex<Stage>>,
+}
+
+impl Connection {
+    /// While it is held, a connection has no deadline and does not give way. The caller limits their number.
+    pub fn hold(&self) -> Hold {
+        *lock(&self.stage) = Stage::Held;
+        Hold(self.clone())
+    }
+
+    fn stage(&self) -> Stage {
+        *lock(&self.stage)
+    }
+
+    fn time_left(&self) -> Option<Duration> {
+        match self.stage() {
+            Stage::Unknown(since) | Stage::Released(since) => {
+                (REQUEST_LIMIT * 2).checked_sub(since.elapsed())
+            }
+            Stage::Held => Some(REQUEST_LIMIT),
+        }
+    }
+}
+
+pub struct Hold(Connection);
+
+impl Drop for Hold {
+    fn drop(&mut self) {
+        *lock(&self.0.stage) = Stage::Released(Instant::now());
+    }
+}

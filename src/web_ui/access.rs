@@ -1,0 +1,152 @@
+//! Decides who may see the site: whoever has opened the link, under one of our names, before it expires.
+//!
+//! The link is `/MOUNT/?token=TOKEN`, and both are random. Browsers send a host's cookies to all its ports, so
+//! the cookie is limited to MOUNT, which another program on the machine cannot guess.
+
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+
+use engine::base::hex;
+use engine::base::time::{Clock as _, Timestamp};
+use engine::crypto::derive::random_bytes;
+use engine::sys::clock::SystemClock;
+use engine::sys::process;
+use hyper::Uri;
+use hyper::header::{COOKIE, HOST, HeaderName, ORIGIN};
+use hyper::http::request::Parts;
+use hyper::http::uri::Authority;
+
+use crate::query::Query;
+
+const COOKIE_START: &str = "lifeboat=";
+
+/// The address by which people reach the site.
+#[derive(Clone, Debug)]
+pub struct PublicUrl {
+    /// As browsers send it: in lower case, and without a default port.
+    origin: String,
+    host: String,
+    /// Without a slash at the end.
+    path: String,
+}
+
+impl PublicUrl {
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let expected = || "expected an address such as https://files.example.org/backups".to_owned();
+        let uri =
+            text.parse::<Uri>().ok().filter(|_| !text.contains(['?', '#', '@', ';'])).ok_or_else(expected)?;
+        let (scheme, usual) = match uri.scheme_str() {
+            Some("http") => ("http", 80),
+            Some("https") => ("https", 443),
+            _ => return Err(expected()),
+        };
+        let host = uri.host().ok_or_else(expected)?.to_ascii_lowercase();
+        let port =
+            uri.port_u16().filter(|port| *port != usual).map(|port| format!(":{port}")).unwrap_or_default();
+        Ok(Self {
+            origin: format!("{scheme}://{host}{port}"),
+            host,
+            path: uri.path().trim_end_matches('/').into(),
+        })
+    }
+
+    pub fn of(address: SocketAddr) -> Self {
+        let host = match address.ip() {
+            any if any.is_unspecified() => process::host_name().to_ascii_lowercase(),
+            IpAddr::V4(ip) => ip.to_string(),
+            IpAddr::V6(ip) => format!("[{ip}]"),
+        };
+        Self { origin: format!("http://{host}:{}", address.port()), host, path: String::new() }
+    }
+}
+
+pub(super) enum Admission<'a> {
+    /// With the name of the page.
+    Admitted(&'a str),
+    /// The link itself, with the cookie that replaces it.
+    Welcome(String),
+    /// `Host` or `Origin` names another site.
+    Foreign,
+    Unknown,
+    Expired,
+}
+
+pub struct Access {
+    url: PublicUrl,
+    mount: String,
+    token: String,
+    began: (Timestamp, Instant),
+    lifetime: Option<Duration>,
+}
+
+impl Access {
+    pub fn create(url: PublicUrl, lifetime: Option<Duration>) -> Self {
+        let (mount, token) = (hex::encode(&random_bytes::<8>()), hex::encode(&random_bytes::<24>()));
+        Self { url, mount, token, began: (SystemClock.now(), Instant::now()), lifetime }
+    }
+
+    pub fn link(&self) -> String {
+        format!("{}{}/{}/?token={}", self.url.origin, self.url.path, self.mount, self.token)
+    }
+
+    pub fn expires(&self) -> Option<Timestamp> {
+        Some(self.began.0.plus(self.lifetime?))
+    }
+
+    /// One clock can be set back, and the other stands still while the machine sleeps.
+    pub(super) fn has_expired(&self) -> bool {
+        self.expires().is_some_and(|end| SystemClock.now() >= end)
+            || self.lifetime.is_some_and(|lifetime| self.began.1.elapsed() >= lifetime)
+    }
+
+    /// `local` is the address on which the request has arrived.
+    pub(super) fn admit<'a>(&self, request: &'a Parts, local: IpAddr) -> Admission<'a> {
+        let all = |name: HeaderName| -> Vec<String> {
+            let values = request.headers.get_all(name).into_iter();
+            values.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned()).collect()
+        };
+        let [host] = &all(HOST)[..] else { return Admission::Foreign };
+        let is_own = |origin: &String| *origin == self.url.origin || *origin == format!("http://{host}");
+        if !self.is_our_name(host, local) || request.uri.host().is_some() || !all(ORIGIN).iter().all(is_own) {
+            return Admission::Foreign;
+        }
+        if self.has_expired() {
+            return Admission::Expired;
+        }
+        // A proxy may or may not remove its own part of the path.
+        let mut steps = request.uri.path().rsplit('/');
+        let (page, mount) = (steps.next().unwrap_or_default(), steps.next().unwrap_or_default());
+        if !is_equal(mount.as_bytes(), &self.mount) {
+            return Admission::Unknown;
+        }
+        if is_equal(Query::parse(request.uri.query().unwrap_or_default()).bytes("token"), &self.token) {
+            // Without `Path`, it holds for the link's directory. `Strict` would fail for a link in a web mail.
+            let secure = if self.url.origin.starts_with("https:") { "; Secure" } else { "" };
+            return Admission::Welcome(format!(
+                "{COOKIE_START}{}; HttpOnly; SameSite=Lax{secure}",
+                self.token
+            ));
+        }
+        let cookies = all(COOKIE).join(";");
+        let mut tokens = cookies.split(';').filter_map(|cookie| cookie.trim().strip_prefix(COOKIE_START));
+        if tokens.any(|token| is_equal(token.as_bytes(), &self.token)) {
+            Admission::Admitted(page)
+        } else {
+            Admission::Unknown
+        }
+    }
+
+    /// The port is not compared, because a tunnel changes it.
+    fn is_our_name(&self, host: &str, local: IpAddr) -> bool {
+        let Ok(authority) = host.to_ascii_lowercase().parse::<Authority>() else { return false };
+        let name = authority.host();
+        let ip = name.trim_matches(['[', ']']).parse::<IpAddr>();
+        let is_here = ip.is_ok_and(|ip| ip.is_loopback() || ip == local.to_canonical());
+        !host.contains('@') && (is_here || name == "localhost" || name == self.url.host)
+    }
+}
+
+/// Hashes are compared in constant time.
+fn is_equal(given: &[u8], secret: &str) -> bool {
+    blake3::hash(given) == blake3::hash(secret.as_bytes())
+}

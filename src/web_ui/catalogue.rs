@@ -1,0 +1,180 @@
+//! The snapshots that the site shows. This is the one place that confines a share.
+//!
+//! In a share, the root of each snapshot is replaced with the tree of the shared folder. No tree refers to the
+//! one above it, so no path, link, search or comparison can reach anything else. The way to the folder follows
+//! no link: its owner could have put one in its place.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::PathBuf;
+
+use engine::base::error_kind::chain;
+use engine::base::ids::SnapshotId;
+use engine::browse::error::BrowseError;
+use engine::browse::path::SnapPath;
+use engine::browse::reading::{Reading, root_of};
+use engine::browse::walk::look_up_exactly;
+use engine::repo::snapshot::choose::name::{is_host, is_machine};
+use engine::repo::snapshot::choose::{SnapshotList, host_of, series};
+use engine::repo::snapshot::{RootChunks, Snapshot};
+use engine::repo::tree::EntryKind;
+use engine::sys::parallel;
+use engine::text::format;
+
+/// One folder of one host.
+#[derive(Clone, Debug)]
+pub struct Share {
+    pub host: String,
+    pub path: SnapPath,
+}
+
+/// A snapshot as the site sees it. Paths are below the shared folder, if there is one.
+#[derive(Clone, Debug)]
+pub(super) struct Shown {
+    /// For `browse`. Pages take only its id and its time.
+    pub snapshot: Snapshot,
+    pub host: String,
+    /// Its job or its sources; in a share, only whether it has all of that.
+    pub label: String,
+    pub sources: Vec<SnapPath>,
+    /// Sources and disks that the backup could not reach, and dumps that it could not complete.
+    pub missing: Vec<SnapPath>,
+    /// Why the shared folder itself is incomplete.
+    pub fault: Option<String>,
+    /// True if the backup could not read everything; never in a share, where that may have been elsewhere.
+    pub is_partial: bool,
+    /// True if the backup found contents destroyed; never in a share either.
+    pub is_marked: bool,
+    pub series: String,
+}
+
+impl Shown {
+    fn whole(snapshot: &Snapshot) -> Self {
+        let parse = |paths: Vec<PathBuf>| {
+            paths.iter().flat_map(|path| SnapPath::parse(path.as_os_str().as_bytes())).collect()
+        };
+        let failed =
+            snapshot.attachments.iter().filter(|one| one.fault.is_some() || !one.omissions.is_empty());
+        Self {
+            host: host_of(snapshot),
+            label: snapshot.job.clone().unwrap_or_else(|| format::paths(&snapshot.sources)),
+            sources: parse(snapshot.source_paths()),
+            missing: parse(
+                failed.map(|one| PathBuf::from(&one.path)).chain(snapshot.missing_paths()).collect(),
+            ),
+            fault: None,
+            is_partial: snapshot.faults > 0,
+            is_marked: snapshot.statistics.suspicion.is_some(),
+            series: series(snapshot),
+            snapshot: snapshot.clone(),
+        }
+    }
+
+    /// `None` if the snapshot lacks the folder.
+    fn shared(
+        reading: &Reading<'_>,
+        snapshot: &Snapshot,
+        share: &Share,
+    ) -> Result<Option<Self>, BrowseError> {
+        let mut shown = Self { host: share.host.clone(), ..Self::whole(snapshot) };
+        if share.path.is_root() {
+            return Ok(Some(shown));
+        }
+        let found = look_up_exactly(reading, &root_of(snapshot)?, &share.path)?;
+        let Some(folder) = found.filter(|entry| entry.kind == EntryKind::Dir) else { return Ok(None) };
+        shown.snapshot.root = RootChunks::spell(&folder.chunks);
+        let inside =
+            |path: &SnapPath| path.below(&share.path).or(share.path.below(path).map(|_| SnapPath::default()));
+        let [sources, missing]: [Vec<SnapPath>; 2] =
+            [&shown.sources, &shown.missing].map(|paths| paths.iter().filter_map(inside).collect());
+        shown.snapshot.sources = sources.iter().map(SnapPath::to_string).collect();
+        let is_all = sources.is_empty() || sources.iter().any(SnapPath::is_root);
+        let label = if is_all { "" } else { "only a part of the shared folder" }.into();
+        Ok(Some(Self {
+            label,
+            sources,
+            missing,
+            fault: folder.fault,
+            is_partial: false,
+            is_marked: false,
+            ..shown
+        }))
+    }
+
+    /// True if the backup was to save all of `path`.
+    pub fn covers(&self, path: &SnapPath) -> bool {
+        self.sources.iter().any(|source| path.below(source).is_some())
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Catalogue {
+    /// Oldest first.
+    pub(super) shown: Vec<Shown>,
+    /// Why snapshots are left out.
+    pub(super) damage: Vec<String>,
+    /// The hosts whose snapshots have not all been read, each with the names under which it has stored them.
+    pub(super) closed: BTreeMap<String, BTreeSet<String>>,
+}
+
+impl Catalogue {
+    /// Takes from `earlier` what it has already looked up.
+    pub(super) fn read(
+        reading: &Reading<'_>,
+        list: &SnapshotList,
+        share: Option<&Share>,
+        earlier: &Self,
+    ) -> Result<Self, BrowseError> {
+        let skipped = list.damage(|host| share.is_none_or(|share| is_host(&share.host, host)));
+        let mut damage = Vec::from_iter(skipped.map(|skipped| skipped.text));
+        let is_shared =
+            |one: &Snapshot, share: &Share| is_machine(&share.host, one) || host_of(one) == share.host;
+        let mut closed: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        for one in list.snapshots.iter().filter(|one| list.is_abridged(one)) {
+            if share.is_none_or(|share| is_shared(one, share)) {
+                let host = share.map_or_else(|| host_of(one), |share| share.host.clone());
+                closed.entry(host).or_default().insert(one.host.clone());
+            }
+        }
+        let Some(share) = share else {
+            let open = list.snapshots.iter().map(Shown::whole).filter(|one| !closed.contains_key(&one.host));
+            return Ok(Self { shown: open.collect(), damage, closed });
+        };
+        let known: HashMap<SnapshotId, &Shown> =
+            earlier.shown.iter().map(|one| (one.snapshot.id, one)).collect();
+        let own: Vec<&Snapshot> = list.snapshots.iter().filter(|one| is_shared(one, share)).collect();
+        let readers = reading.repository.repository().client().at_once(own.len()).max(reading.threads);
+        let found = parallel::map(readers, &own, |snapshot| match known.get(&snapshot.id) {
+            Some(shown) if shown.snapshot.renamed_to == snapshot.renamed_to => Ok(Some(Shown::clone(shown))),
+            _ => Shown::shared(reading, snapshot, share),
+        });
+        let mut shown = Vec::new();
+        for (snapshot, found) in own.iter().zip(found) {
+            match found {
+                Err(error) if error.is_partial() || matches!(error, BrowseError::Lost { .. }) => {
+                    damage.push(format!("skipped {}: {}", snapshot.id.short(), chain(&error)));
+                }
+                found => shown.extend(found?),
+            }
+        }
+        Ok(Self { shown, damage, closed })
+    }
+
+    /// The hosts, with machines of the same name told apart.
+    pub fn machines(&self) -> BTreeSet<String> {
+        self.shown.iter().map(|one| host_of(&one.snapshot)).collect()
+    }
+
+    pub(super) fn get(&self, id: SnapshotId) -> Option<&Shown> {
+        self.shown.iter().rfind(|one| one.snapshot.id == id)
+    }
+
+    pub(super) fn of_host<'a>(&'a self, host: &'a str) -> impl DoubleEndedIterator<Item = &'a Shown> {
+        self.shown.iter().filter(move |one| one.host == host)
+    }
+
+    /// The snapshots that say something about `path` of `shown`: those of its job, and others that saved it.
+    pub(super) fn line<'a>(&'a self, shown: &'a Shown, path: &SnapPath) -> Vec<&'a Shown> {
+        self.of_host(&shown.host).filter(|one| one.series == shown.series || one.covers(path)).collect()
+    }
+}

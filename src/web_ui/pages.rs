@@ -1,0 +1,69 @@
+//! The pages. They are links and forms without scripts, and all lie in one directory, so that relative
+//! addresses work behind any proxy.
+
+mod calendar;
+mod changes;
+mod folder;
+pub mod frame;
+mod growth;
+mod search;
+mod start;
+mod versions;
+
+use engine::base::error_kind::ErrorKind;
+use engine::text::figure::{self, Tone};
+use hyper::StatusCode;
+
+use crate::site::Site;
+use crate::visit::{Page, Refusal, Visit};
+
+pub fn page(name: &str, visit: &Visit<'_>) -> Result<Page, Refusal> {
+    match (name, &visit.site.options.share) {
+        ("", None) => Ok(start::page(visit)),
+        ("", Some(share)) => calendar::page(visit, &share.host),
+        ("calendar", _) => calendar::page(visit, visit.query.text("host")),
+        ("folder", _) => folder::page(visit),
+        ("versions", _) => versions::page(visit, &visit.spot()?),
+        ("search", _) => search::page(visit),
+        ("changes", _) => changes::page(visit),
+        ("growth", _) => growth::page(visit),
+        _ => Err(Refusal::NotFound),
+    }
+}
+
+pub fn refused(site: &Site, refusal: &Refusal) -> Page {
+    let (status, title, text) = match refusal {
+        Refusal::NotFound => {
+            (StatusCode::NOT_FOUND, "Not found", "There is no such page, snapshot or file here.".into())
+        }
+        Refusal::Told(status, text) => (*status, "Not possible", (*text).to_owned()),
+        Refusal::Unread(unread, path) => match unread.kind {
+            ErrorKind::Damage => {
+                let what = path.as_deref().unwrap_or("This");
+                let text = format!(
+                    "{what} cannot be read. Try another snapshot, and tell whoever runs the backups."
+                );
+                (StatusCode::INTERNAL_SERVER_ERROR, "The backup is damaged", text)
+            }
+            ErrorKind::Interrupted => {
+                (StatusCode::GATEWAY_TIMEOUT, "This takes too long", "Try it in a smaller folder.".into())
+            }
+            _ => (
+                StatusCode::BAD_GATEWAY,
+                "The backup cannot be read now",
+                "Try again later, or tell whoever runs the backups.".into(),
+            ),
+        },
+    };
+    // The reason may name the store.
+    let reason = match refusal {
+        Refusal::Unread(unread, _) if site.options.share.is_none() => figure::note(&unread.why),
+        _ => String::new(),
+    };
+    let verdict = figure::verdict(if status.is_server_error() { Tone::Bad } else { Tone::Dim }, title, &text);
+    Page {
+        status,
+        title: title.into(),
+        body: format!("<h1>Backups</h1>{verdict}{reason}<p><a href=\"./\">To the start</a></p>"),
+    }
+}

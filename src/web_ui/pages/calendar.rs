@@ -1,0 +1,131 @@
+//! A host's snapshots on a calendar. If it is opened from a folder, each day leads to that folder.
+
+use std::collections::{BTreeMap, HashSet};
+
+use chrono::{Datelike as _, Days, Local, NaiveDate, TimeZone as _};
+use engine::browse::path::SnapPath;
+use engine::text::format;
+use engine::text::html::escape;
+
+use crate::catalogue::Shown;
+use crate::pages::frame::{self, DAY_AND_MINUTE, ROWS_MAX, calendar_href, link, local};
+use crate::visit::{Page, Refusal, Spot, Visit};
+
+/// Months on one page. Those without a snapshot are left out.
+const MONTHS_MAX: usize = 6;
+
+struct Calendar<'a> {
+    days: BTreeMap<NaiveDate, Vec<&'a Shown>>,
+    /// The folder from which it was opened.
+    spot: Option<Spot<'a>>,
+    href: String,
+}
+
+pub fn page<'a>(visit: &Visit<'a>, host: &'a str) -> Result<Page, Refusal> {
+    let spot = visit.query.has("s").then(|| visit.spot()).transpose()?;
+    let (all, href) = match &spot {
+        Some(spot) => (visit.catalogue.line(spot.shown, &spot.path), spot.href("calendar")),
+        None => (visit.catalogue.of_host(host).collect(), calendar_href(host)),
+    };
+    let path = SnapPath::default();
+    let newest = all.iter().rfind(|one| one.covers(&path)).or(all.last()).ok_or(Refusal::NotFound)?;
+    let here = spot.clone().unwrap_or(Spot { shown: newest, path });
+    let mut calendar = Calendar { days: BTreeMap::new(), spot, href };
+    for shown in &all {
+        let time = Local.timestamp_opt(shown.snapshot.time.seconds, 0).single().unwrap_or_default();
+        calendar.days.entry(time.date_naive()).or_default().push(shown);
+    }
+    let day =
+        visit.query.text("day").parse::<NaiveDate>().ok().and_then(|day| calendar.days.get_key_value(&day));
+    let mut jobs = HashSet::new();
+    let (heading, listed): (String, Vec<&Shown>) = match day {
+        Some((day, own)) => (day.format("%A %Y-%m-%d").to_string(), own.iter().rev().copied().collect()),
+        None => (
+            "Newest".into(),
+            all.iter().rev().copied().filter(|one| jobs.insert(&one.series)).take(ROWS_MAX).collect(),
+        ),
+    };
+    let row = |shown: &Shown| {
+        let state = flaw(shown)
+            .map(|(class, what)| format!("<span class=\"tag {class}\">{what}</span>"))
+            .unwrap_or_default();
+        let when = link(&calendar.href_of(shown), &local(shown.snapshot.time, DAY_AND_MINUTE));
+        vec![format!("{when} {state}<small>{}</small>", escape(&shown.label)), shown.snapshot.id.short()]
+    };
+    let body = format!(
+        "<h2>{heading}</h2>{}<h2>Choose a day</h2>{}",
+        frame::table(&["Snapshot", "Id"], listed.into_iter().map(row)),
+        calendar.months(visit.query.text("skip").parse().unwrap_or(0)),
+    );
+    let host = &here.shown.host;
+    let top = format!(
+        "<div class=\"row\">{}{}</div>",
+        frame::crumbs(visit, host, Some(&here), "folder"),
+        frame::search_form(visit, &here)
+    );
+    let title = match visit.site.on_host(&here.path) {
+        path if path.is_root() => format!("Snapshots of {host}"),
+        path => format!("Snapshots of {path} on {host}"),
+    };
+    Ok(frame::whole(visit, &title, &top, &body))
+}
+
+/// The class and the words for what is wrong with a snapshot. The worse class sorts first.
+fn flaw(shown: &Shown) -> Option<(&'static str, &'static str)> {
+    shown.is_marked.then_some(("bad", "mass change")).or(shown.is_partial.then_some(("warn", "incomplete")))
+}
+
+impl Calendar<'_> {
+    fn href_of(&self, shown: &Shown) -> String {
+        match &self.spot {
+            Some(spot) => spot.within(shown).href("folder"),
+            None => format!("folder?s={}", shown.snapshot.id),
+        }
+    }
+
+    /// The newest first, without the first `skip`.
+    fn months(&self, skip: usize) -> String {
+        let mut firsts: Vec<NaiveDate> = self.days.keys().rev().filter_map(|day| day.with_day(1)).collect();
+        firsts.dedup();
+        let skip = skip.min(firsts.len());
+        let at = |skip: usize| format!("{}&amp;skip={skip}", self.href);
+        let months: String =
+            firsts[skip..].iter().take(MONTHS_MAX).map(|first| self.month(*first, &at(skip))).collect();
+        let older =
+            (skip + MONTHS_MAX < firsts.len()).then(|| link(&at(skip + MONTHS_MAX), "Earlier months"));
+        let newer = (skip > 0).then(|| link(&at(skip.saturating_sub(MONTHS_MAX)), "Later months"));
+        format!(
+            "<div class=\"calendar\">{months}</div><p class=\"row\">{}{}</p>",
+            older.unwrap_or_default(),
+            newer.unwrap_or_default()
+        )
+    }
+
+    /// `href` is the address of this page.
+    fn month(&self, first: NaiveDate, href: &str) -> String {
+        let cell = |day: NaiveDate| {
+            let Some(own) = self.days.get(&day) else { return format!("<td>{}</td>", day.day()) };
+            let href =
+                if let [only] = own[..] { self.href_of(only) } else { format!("{href}&amp;day={day}") };
+            let worst = own.iter().filter_map(|one| flaw(one)).min();
+            let (class, state) =
+                worst.map_or(("good", String::new()), |(class, what)| (class, format!(", {what}")));
+            let title = format!(
+                "{}: {}{state}",
+                day.format("%A %Y-%m-%d"),
+                format::counted(own.len() as u64, "snapshot", "snapshots")
+            );
+            format!("<td><a class=\"{class}\" href=\"{href}\" title=\"{title}\">{}</a></td>", day.day())
+        };
+        let mut cells = vec!["<td></td>".to_owned(); first.weekday().num_days_from_monday() as usize];
+        let days = (0..31).filter_map(|count| first.checked_add_days(Days::new(count)));
+        cells.extend(days.filter(|day| day.month() == first.month()).map(cell));
+        let weeks: String = cells.chunks(7).map(|week| format!("<tr>{}</tr>\n", week.concat())).collect();
+        let names =
+            ["Mo", "Tu", "We", "Th", "Fr", "Sa", "Su"].map(|name| format!("<th>{name}</th>")).concat();
+        format!(
+            "<table><caption>{}</caption><thead><tr>{names}</tr></thead><tbody>{weeks}</tbody></table>",
+            first.format("%B %Y")
+        )
+    }
+}

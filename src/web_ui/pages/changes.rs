@@ -1,0 +1,133 @@
+//! What a snapshot has added, changed and removed below a folder.
+
+use engine::browse::diff::{Change, ChangeKind, DiffOptions, diff_snapshots};
+use engine::browse::directory::Directory;
+use engine::browse::error::BrowseError;
+use engine::browse::path::SnapPath;
+use engine::browse::row::decode_path;
+use engine::repo::tree::{EntryKind, LeftOut};
+use engine::text::figure::note;
+use engine::text::format;
+
+use crate::pages::frame::{self, DAY_AND_MINUTE, ROWS_MAX, link, local};
+use crate::visit::{Occupant, Page, Refusal, Spot, Visit};
+
+struct Listed {
+    path: SnapPath,
+    change: Change,
+    is_unsaved: bool,
+}
+
+pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
+    let new = visit.spot()?;
+    let show = |body: &str| Ok(frame::of_spot(visit, &new, "changes", body));
+    let [Some(old), _] = visit.neighbours(&new) else {
+        return show("<p>There is no earlier snapshot to compare with.</p>");
+    };
+    let skip: usize = visit.query.text("skip").parse().unwrap_or(0);
+    let (mut count, mut changes) = (0, Vec::new());
+    let (mut unsaved, mut folder) = (0, None);
+    let mut see = |change: Change| {
+        let path = SnapPath::parse(&decode_path(&change.path, change.path_base64.as_deref()))?;
+        let is_unsaved =
+            change.change == ChangeKind::Removed && is_left_out(visit, &new.at(path.clone()), &mut folder)?;
+        changes.extend((count >= skip && changes.len() < ROWS_MAX).then_some(Listed {
+            path,
+            change,
+            is_unsaved,
+        }));
+        (count, unsaved) = (count + 1, unsaved + u64::from(is_unsaved));
+        Ok(())
+    };
+    let options = DiffOptions { contents_only: true, is_brief: true };
+    let summary = match diff_snapshots(
+        &visit.reading,
+        &old.shown.snapshot,
+        &new.shown.snapshot,
+        &new.path,
+        options,
+        &mut see,
+    ) {
+        Err(BrowseError::NotFound { .. }) => {
+            return show("<p>Neither this snapshot nor the one before has it.</p>");
+        }
+        summary => summary?,
+    };
+    let counts = [
+        ("good", summary.added, "added"),
+        ("dim", summary.modified + summary.type_changed, "changed"),
+        ("bad", summary.removed - unsaved, "removed"),
+        ("warn", unsaved, "not saved"),
+    ];
+    let number = |(class, value, word)| {
+        format!(
+            "<div class=\"number\"><b>{}</b><span>{word}</span>{}</div>",
+            format::count(value),
+            frame::bar(class, value, count as u64)
+        )
+    };
+    let most =
+        changes.iter().filter_map(|one| one.change.new_bytes.or(one.change.old_bytes)).max().unwrap_or(0);
+    let rows = changes.into_iter().map(|listed| row(visit, [&old, &new], listed, most));
+    let at = |skip: usize| format!("{}&amp;skip={skip}", new.href("changes"));
+    show(&format!(
+        "<p>Since {}:</p>{}<div class=\"numbers\">{}</div>{}{}{}",
+        link(&old.href("folder"), &local(old.shown.snapshot.time, DAY_AND_MINUTE)),
+        frame::read_past(visit, &summary.unreadable),
+        counts.map(number).concat(),
+        frame::table(&["Name", "Size", "", ""], rows),
+        frame::pager(
+            (skip > 0).then(|| at(skip.saturating_sub(ROWS_MAX))),
+            (count.saturating_sub(skip) > ROWS_MAX).then(|| at(skip + ROWS_MAX))
+        ),
+        note(
+            "A folder that was added or removed counts once. Changes of only times, owners or permissions are left out."
+        ),
+    ))
+}
+
+fn row(
+    visit: &Visit<'_>,
+    [old, new]: [&Spot<'_>; 2],
+    Listed { path, change, is_unsaved }: Listed,
+    most: u64,
+) -> Vec<String> {
+    let (class, word, spot) = match change.change {
+        ChangeKind::Added => ("good", "added", new.at(path)),
+        ChangeKind::Removed if is_unsaved => ("warn", "not saved", old.at(path)),
+        ChangeKind::Removed => ("bad", "removed", old.at(path)),
+        ChangeKind::Modified | ChangeKind::Type | ChangeKind::Metadata => ("dim", "changed", new.at(path)),
+    };
+    let name = frame::name_below(&spot.path, &new.path);
+    let kind = change.new_type.or(change.old_type);
+    let title = match kind {
+        Some(EntryKind::Dir) => link(&spot.href("folder"), &format!("<b>{name}/</b>")),
+        _ => link(&spot.href("versions"), &name),
+    };
+    let sizes: Vec<String> =
+        [change.old_bytes, change.new_bytes].into_iter().flatten().map(format::size).collect();
+    let bar = change.new_bytes.or(change.old_bytes).map(|bytes| frame::bar(class, bytes, most));
+    let action = (kind == Some(EntryKind::File)).then(|| frame::download_link(visit, &spot));
+    vec![
+        format!("<span class=\"tag {class}\">{word}</span> {title}"),
+        sizes.join(" → "),
+        bar.unwrap_or_default(),
+        action.unwrap_or_default(),
+    ]
+}
+
+/// True if what the snapshot lacks at `spot` may well have been on the host. `last` keeps one folder's record.
+fn is_left_out(
+    visit: &Visit<'_>,
+    spot: &Spot<'_>,
+    last: &mut Option<(SnapPath, LeftOut)>,
+) -> Result<bool, BrowseError> {
+    let above = spot.at(spot.path.parent());
+    if last.as_ref().is_none_or(|(path, _)| *path != above.path) {
+        let Occupant::Folder { tree, .. } = visit.occupant(&above)? else { return Ok(false) };
+        let mut left_out = Directory::open(&visit.reading, &above.path.to_bytes(), &tree)?.left_out()?;
+        left_out.rest &= spot.shown.snapshot.knows_left_out();
+        *last = Some((above.path, left_out));
+    }
+    Ok(last.as_ref().is_some_and(|(_, left_out)| left_out.covers(&visit.name_of(spot))))
+}

@@ -1,0 +1,54 @@
+//! The first page: the status of the hosts, each with a link to its snapshots.
+
+use std::collections::BTreeMap;
+
+use engine::base::time::Timestamp;
+use engine::text::format;
+use engine::text::html::escape;
+use monitoring::health::overview::hosts;
+use monitoring::health::page::summary;
+
+use crate::pages::frame::{self, DAY_AND_MINUTE, calendar_href, link, local};
+use crate::visit::{Page, Visit};
+
+pub fn page(visit: &Visit<'_>) -> Page {
+    // Of a closed host only the name is known.
+    let mut saved: BTreeMap<&str, Option<(u64, Timestamp)>> =
+        visit.catalogue.closed.keys().map(|host| (host.as_str(), None)).collect();
+    for shown in &visit.catalogue.shown {
+        let (count, newest) = saved.entry(&shown.host).or_default().get_or_insert_default();
+        (*count, *newest) = (*count + 1, shown.snapshot.time);
+    }
+    let (mut body, mut heading) = (String::new(), "Hosts");
+    if let Some(health) = visit.site.health().filter(|health| !health.jobs.is_empty()) {
+        body = summary(&health, |host| {
+            if saved.contains_key(host) { link(&calendar_href(host), &escape(host)) } else { escape(host) }
+        });
+        for host in hosts(&health) {
+            saved.remove(host.name);
+        }
+        heading = "Hosts that are not watched";
+    } else if visit.site.skips_health() {
+        body.push_str(
+            "<p>To see the status of the hosts here, run <code>lifeboat status --refresh</code> once.</p>",
+        );
+    }
+    let row = |(host, known): (&&str, &Option<(u64, Timestamp)>)| {
+        vec![
+            link(&calendar_href(host), &escape(host)),
+            known.map_or("not counted yet".into(), |(count, _)| {
+                format::counted(count, "snapshot", "snapshots")
+            }),
+            known.map(|(_, newest)| local(newest, DAY_AND_MINUTE)).unwrap_or_default(),
+        ]
+    };
+    if visit.catalogue.shown.is_empty() && visit.catalogue.closed.is_empty() {
+        body.push_str("<p>The repository has no snapshots yet.</p>");
+    } else if !saved.is_empty() {
+        body.push_str(&format!(
+            "<h2>{heading}</h2>{}",
+            frame::table(&["Host", "Kept", "Newest"], saved.iter().map(row))
+        ));
+    }
+    frame::whole(visit, "Backups: choose a host", "", &body)
+}

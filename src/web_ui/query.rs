@@ -1,0 +1,51 @@
+//! The fields of a request, as bytes: names in a snapshot need not be UTF-8.
+
+use engine::base::hex::{percent_decode, percent_encode};
+
+/// Browsers submit forms as text, and change line ends. So a field whose name ends with this is encoded twice.
+const TWICE: char = '_';
+
+#[derive(Clone, Debug, Default)]
+pub struct Query(Vec<(String, Vec<u8>)>);
+
+impl Query {
+    /// A value that is not properly encoded stands for itself.
+    pub fn parse(text: &str) -> Self {
+        let decode = |value: &str| percent_decode(value).unwrap_or_else(|| value.into());
+        let field = |field: &str| {
+            let (name, value) = field.split_once('=')?;
+            let value = decode(&value.replace('+', " "));
+            Some(match name.strip_suffix(TWICE) {
+                Some(name) => (name.to_owned(), decode(&String::from_utf8_lossy(&value))),
+                None => (name.to_owned(), value),
+            })
+        };
+        Self(text.split('&').filter_map(field).collect())
+    }
+
+    pub fn all(&self, name: &'static str) -> impl Iterator<Item = &[u8]> {
+        self.0.iter().filter(move |field| field.0 == name).map(|field| &field.1[..])
+    }
+
+    pub fn has(&self, name: &'static str) -> bool {
+        self.all(name).next().is_some()
+    }
+
+    /// Empty if the field is missing.
+    pub fn bytes(&self, name: &'static str) -> &[u8] {
+        self.all(name).next().unwrap_or_default()
+    }
+
+    pub fn text(&self, name: &'static str) -> &str {
+        std::str::from_utf8(self.bytes(name)).unwrap_or_default()
+    }
+}
+
+/// The attributes of an input that submits these bytes.
+pub fn field(name: &str, value: &[u8]) -> String {
+    format!("name=\"{name}{TWICE}\" value=\"{}\"", percent_encode(value))
+}
+
+pub fn hidden(name: &str, value: &[u8]) -> String {
+    format!("<input type=\"hidden\" {}>", field(name, value))
+}

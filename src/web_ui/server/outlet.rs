@@ -1,0 +1,114 @@
+//! Where a download is written. Its response begins only with the second piece, so that an early failure can
+//! still be explained on a page, and a small file needs no place among the transfers.
+
+use std::io::{self, Write};
+
+use http_body_util::Either;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
+
+use crate::download::Download;
+use crate::server::response::{self, Answer};
+use crate::transfer::{Transfer, Transfers};
+
+/// Odd, so that a tar archive that breaks off hardly ever ends between two blocks.
+const PIECE_BYTES: usize = (512 << 10) + 1;
+
+/// The connection that waits for the head of its response.
+pub struct Caller {
+    pub reply: oneshot::Sender<Answer>,
+    pub _permit: OwnedSemaphorePermit,
+}
+
+impl Caller {
+    pub fn answer(self, answer: Answer) -> io::Result<()> {
+        self.reply.send(answer).map_err(|_| io::Error::other("the connection was closed"))
+    }
+}
+
+pub struct Outlet<'a> {
+    download: &'a Download,
+    transfers: &'a Transfers,
+    /// Until the response has begun.
+    pub caller: Option<Caller>,
+    transfer: Option<Transfer>,
+    piece: Vec<u8>,
+    written_bytes: u64,
+    /// What is being written for a second time, and dropped.
+    repeated_bytes: u64,
+}
+
+impl<'a> Outlet<'a> {
+    pub fn new(download: &'a Download, transfers: &'a Transfers, caller: Caller) -> Self {
+        Self {
+            download,
+            transfers,
+            caller: Some(caller),
+            transfer: None,
+            piece: Vec::new(),
+            written_bytes: 0,
+            repeated_bytes: 0,
+        }
+    }
+
+    /// The download is about to be written from its beginning.
+    pub fn rewind(&mut self) {
+        self.repeated_bytes = self.written_bytes;
+    }
+
+    /// Returns the length of the download.
+    pub fn finish(&mut self) -> io::Result<u64> {
+        let piece = std::mem::take(&mut self.piece);
+        if let Some(caller) = self.caller.take() {
+            caller.answer(response::attachment(self.download, Either::Left(piece.into())))?;
+        } else if let Some(transfer) = &mut self.transfer {
+            transfer.send(piece)?;
+            transfer.finish()?;
+        }
+        Ok(self.written_bytes)
+    }
+
+    /// An archive gets its last piece, so that it ends inside the member that could not be read.
+    pub fn break_off(mut self) {
+        if let Some(transfer) = self.transfer.as_mut().filter(|_| self.download.length_bytes().is_none()) {
+            // The client may be what has failed.
+            let _ = transfer.send(self.piece);
+        }
+    }
+
+    fn pass_on(&mut self) -> io::Result<()> {
+        let transfer = match &mut self.transfer {
+            Some(transfer) => transfer,
+            unbegun => {
+                let (transfer, streamed) = self
+                    .transfers
+                    .begin()
+                    .ok_or_else(|| io::Error::other("too many downloads are under way"))?;
+                let head = response::attachment(self.download, Either::Right(streamed));
+                self.caller.take().map(|caller| caller.answer(head)).transpose()?;
+                unbegun.insert(transfer)
+            }
+        };
+        transfer.send(std::mem::replace(&mut self.piece, Vec::with_capacity(PIECE_BYTES)))
+    }
+}
+
+impl Write for Outlet<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.repeated_bytes > 0 || bytes.is_empty() {
+            let len = self.repeated_bytes.min(bytes.len() as u64);
+            self.repeated_bytes -= len;
+            return Ok(len as usize);
+        }
+        if self.piece.len() == PIECE_BYTES {
+            self.pass_on()?;
+        }
+        let len = bytes.len().min(PIECE_BYTES - self.piece.len());
+        self.piece.extend_from_slice(&bytes[..len]);
+        self.written_bytes += len as u64;
+        Ok(len)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

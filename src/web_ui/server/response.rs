@@ -1,0 +1,82 @@
+//! The three kinds of response, and the headers that keep a browser from running or keeping any of them.
+
+use std::sync::LazyLock;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use engine::base::hex::percent_encode;
+use engine::text::html;
+use http_body_util::{Either, Full};
+use hyper::body::Bytes;
+use hyper::header::HeaderValue;
+use hyper::{Response, StatusCode};
+use ring::digest::{SHA256, digest};
+
+use crate::download::Download;
+use crate::transfer::Streamed;
+use crate::visit::Page;
+
+pub type Content = Either<Full<Bytes>, Streamed>;
+pub type Answer = Response<Content>;
+
+static STYLE: LazyLock<String> = LazyLock::new(|| [html::STYLE, include_str!("../pages/style.css")].concat());
+/// Attributes give bars their lengths; nothing can be loaded through them.
+static POLICY: LazyLock<String> = LazyLock::new(|| {
+    let style = BASE64.encode(digest(&SHA256, STYLE.as_bytes()));
+    format!(
+        "default-src 'none'; style-src 'sha256-{style}'; style-src-attr 'unsafe-inline'; form-action 'self'; \
+         base-uri 'none'; frame-ancestors 'none'"
+    )
+});
+
+pub fn page(page: Page) -> Answer {
+    let text = html::styled(&page.title, &STYLE, &page.body);
+    respond(page.status, Either::Left(text.into()), &[("content-type", "text/html; charset=utf-8")])
+}
+
+/// Takes the token out of the address bar.
+pub fn welcome(cookie: &str) -> Answer {
+    respond(
+        StatusCode::SEE_OTHER,
+        Either::Left(Full::default()),
+        &[("set-cookie", cookie), ("location", "./")],
+    )
+}
+
+pub fn attachment(download: &Download, content: Content) -> Answer {
+    let name = &download.file_name;
+    let plain = name.replace(|c: char| !c.is_ascii_alphanumeric() && !" ._-()".contains(c), "_");
+    let disposition =
+        format!("attachment; filename=\"{plain}\"; filename*=UTF-8''{}", percent_encode(name.as_bytes()));
+    let headers = [
+        ("content-type", "application/octet-stream"),
+        ("content-disposition", &disposition),
+        ("accept-ranges", "none"),
+        // Otherwise nginx would put the plaintext into a temporary file.
+        ("x-accel-buffering", "no"),
+    ];
+    let mut answer = respond(StatusCode::OK, content, &headers);
+    if let Some(length) = download.length_bytes() {
+        answer.headers_mut().insert("content-length", length.into());
+    }
+    answer
+}
+
+fn respond(status: StatusCode, content: Content, headers: &[(&'static str, &str)]) -> Answer {
+    let always = [
+        ("content-security-policy", POLICY.as_str()),
+        ("cache-control", "no-store"),
+        ("x-content-type-options", "nosniff"),
+        // With `no-referrer`, our own forms would come from the origin `null`.
+        ("referrer-policy", "same-origin"),
+        ("cross-origin-resource-policy", "same-origin"),
+        ("x-robots-tag", "noindex"),
+    ];
+    let mut answer = Response::new(content);
+    *answer.status_mut() = status;
+    for (name, value) in always.iter().chain(headers) {
+        // Every value above is printable ASCII.
+        answer.headers_mut().insert(*name, HeaderValue::from_str(value).expect("a valid header"));
+    }
+    answer
+}

@@ -1,0 +1,148 @@
+//! Carries a download from the thread that reads it to its connection, and limits how many run at once.
+//!
+//! The newest piece is held back until the next one or the end is certain, and a body without the mark of its
+//! end is an error. So whatever stops the reader, the client gets fewer bytes than announced, or no last chunk.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+use std::task::{Context, Poll, ready};
+use std::time::{Duration, Instant};
+
+use crossbeam_channel::{Receiver, SendTimeoutError, Sender, bounded};
+use engine::base::budget::Budget;
+use engine::sys::parallel::lock;
+use hyper::body::{Body, Bytes, Frame};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+
+const DOWNLOADS_MAX: u64 = 16;
+/// The memory that is reckoned for one download.
+const DOWNLOAD_BYTES: u64 = 96 << 20;
+const PIECES_AHEAD: usize = 4;
+/// A download whose client takes nothing for this long is broken off.
+const STALL_MAX: Duration = Duration::from_secs(600);
+/// After this long, it gives way to a new one if there is no other room.
+const STALL_TOLERATED: Duration = Duration::from_secs(10);
+const CHECK_EVERY: Duration = Duration::from_millis(200);
+
+#[derive(Default)]
+struct Flow {
+    /// Since when the reader has been waiting for the client.
+    stalled: Mutex<Option<Instant>>,
+    must_yield: AtomicBool,
+    taken_bytes: AtomicU64,
+}
+
+/// The downloads that are under way.
+#[derive(Default)]
+pub struct Transfers(Mutex<Vec<Weak<Flow>>>);
+
+impl Transfers {
+    /// `None` if there is no room.
+    pub fn begin(&self) -> Option<(Transfer, Streamed)> {
+        let mut flows = lock(&self.0);
+        flows.retain(|flow| flow.upgrade().is_some_and(|flow| !flow.must_yield.load(Ordering::Relaxed)));
+        if flows.len() as u64 >= (Budget::of_process().limit_bytes() / DOWNLOAD_BYTES).clamp(1, DOWNLOADS_MAX)
+        {
+            let stall = |flow: &Arc<Flow>| lock(&flow.stalled).map(|since| since.elapsed());
+            let slowest = flows.iter().filter_map(Weak::upgrade).max_by_key(stall);
+            slowest
+                .filter(|flow| stall(flow) >= Some(STALL_TOLERATED))?
+                .must_yield
+                .store(true, Ordering::Relaxed);
+        }
+        let (flow, (send, pieces), (book, booked)) =
+            (Arc::new(Flow::default()), unbounded_channel(), bounded(PIECES_AHEAD));
+        flows.push(Arc::downgrade(&flow));
+        let streamed = Streamed { pieces, booked, flow: Arc::downgrade(&flow), has_flushed: false };
+        Some((Transfer { send, book, flow, sent_bytes: 0 }, streamed))
+    }
+}
+
+/// The reader's end. Dropping it breaks the download off.
+pub struct Transfer {
+    /// `None` marks the end.
+    send: UnboundedSender<Option<Bytes>>,
+    /// Holds one unit for each piece on its way; unlike `send`, a thread can wait on it with a time limit.
+    book: Sender<()>,
+    flow: Arc<Flow>,
+    sent_bytes: u64,
+}
+
+impl Transfer {
+    pub fn send(&mut self, piece: Vec<u8>) -> io::Result<()> {
+        self.wait_for_room()?;
+        self.sent_bytes += piece.len() as u64;
+        self.send.send(Some(piece.into())).map_err(|_| closed())
+    }
+
+    /// Waits until the connection has taken everything.
+    pub fn finish(&mut self) -> io::Result<()> {
+        // The connection needs no mark once it has the announced length.
+        let _ = self.send.send(None);
+        loop {
+            if let Err(error) = self.wait_for_room() {
+                return if self.taken_bytes() == self.sent_bytes { Ok(()) } else { Err(error) };
+            }
+        }
+    }
+
+    pub fn taken_bytes(&self) -> u64 {
+        self.flow.taken_bytes.load(Ordering::Acquire)
+    }
+
+    fn wait_for_room(&self) -> io::Result<()> {
+        let began = *lock(&self.flow.stalled).get_or_insert_with(Instant::now);
+        while !self.flow.must_yield.load(Ordering::Relaxed) && began.elapsed() < STALL_MAX {
+            match self.book.send_timeout((), CHECK_EVERY) {
+                Ok(()) => {
+                    *lock(&self.flow.stalled) = None;
+                    return Ok(());
+                }
+                Err(SendTimeoutError::Disconnected(())) => return Err(closed()),
+                Err(SendTimeoutError::Timeout(())) => {}
+            }
+        }
+        Err(io::Error::other("the client has stopped reading"))
+    }
+}
+
+fn closed() -> io::Error {
+    io::Error::other("the connection was closed")
+}
+
+/// The connection's end.
+pub struct Streamed {
+    pieces: UnboundedReceiver<Option<Bytes>>,
+    booked: Receiver<()>,
+    flow: Weak<Flow>,
+    has_flushed: bool,
+}
+
+impl Body for Streamed {
+    type Data = Bytes;
+    type Error = io::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        task: &mut Context<'_>,
+    ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
+        Poll::Ready(match ready!(self.pieces.poll_recv(task)) {
+            Some(Some(piece)) => {
+                if let Some(flow) = self.flow.upgrade() {
+                    flow.taken_bytes.fetch_add(piece.len() as u64, Ordering::Release);
+                }
+                let _ = self.booked.try_recv();
+                Some(Ok(Frame::data(piece)))
+            }
+            Some(None) => None,
+            // At an error hyper drops what it has buffered, which may be the head of the response.
+            None if !std::mem::replace(&mut self.has_flushed, true) => {
+                task.waker().wake_by_ref();
+                return Poll::Pending;
+            }
+            None => Some(Err(io::Error::other("the download was broken off"))),
+        })
+    }
+}
