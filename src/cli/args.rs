@@ -52,7 +52,7 @@ pub struct Cli {
     pub global: GlobalArgs,
     #[command(subcommand)]
     pub command: Command,
-    /// Warnings about values that are valid, but hardly meant.
+    /// Warnings about values that are valid but probably unintended.
     #[arg(skip)]
     pub doubts: BTreeSet<String>,
 }
@@ -76,7 +76,8 @@ pub fn parser() -> clap::Command {
     root.help_template(template)
 }
 
-/// The layout of the main help. Clap knows one list of commands, so each heading's is rendered by itself.
+/// The template of the main help. Clap supports only one list of commands, so each heading's list is rendered
+/// separately.
 fn help_template(root: &clap::Command) -> String {
     let style = root.get_styles().get_header();
     let width = root.get_subcommands().map(|command| command.get_name().len()).max().unwrap_or(0);
@@ -135,7 +136,7 @@ macro_rules! commands {
             $($($(#[doc = $help])? $(#[command($group)])? $name($arguments),)*)*
         }
 
-        /// Each heading, with the variants of `Command` that stand under it.
+        /// Each help heading, with the `Command` variants listed under it.
         const HEADINGS: &[(&str, &[&str])] = &[$(($heading, &[$(stringify!($name)),*])),*];
 
         impl Command {

@@ -21,7 +21,7 @@ macro_rules! object {
     }};
 }
 
-/// Copies parsed arguments into the request of a lower floor: `request!(args => Request { host, force })`.
+/// Copies parsed arguments into the request of a lower layer: `request!(args => Request { host, force })`.
 macro_rules! request {
     ($args:expr => $request:path { $($name:ident $(: $value:expr)?),* }) => {{
         $(let $name = request!(@ $args, $name $(, $value)?);)*

@@ -1,8 +1,8 @@
 //! The command line.
 //!
-//! The flags (`args`), the environment and the `terminal` make an `app::context`. A module in `commands` calls the lower
-//! floors with it, and prints the result. The command line is part of the library rather than the binary, so that tests
-//! and the manual can use its definition.
+//! The flags (`args`), the environment and the `terminal` make an `app::context`. A module in `commands` calls the
+//! lower layers with it, and prints the result. The command line is part of the library rather than the binary, so that
+//! tests and the manual can use its definition.
 
 #[macro_use]
 mod macros;
@@ -96,7 +96,7 @@ fn run(typed: Vec<OsString>, environment: Environment) -> u8 {
             failure.exit_status()
         }
     };
-    // A server's account has nothing of its own to tell.
+    // The account that runs `serve` has no notifications to send.
     if matches!(cli.command, Command::Serve(_)) {
         return status;
     }

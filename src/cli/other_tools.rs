@@ -1,6 +1,6 @@
-//! Tells people who type a command of restic or borg what does the same here.
+//! Suggests the Lifeboat equivalent when the user types a restic or borg command.
 //!
-//! These are pointers, not aliases: the options and the effects differ too much to run the command instead.
+//! These are hints, not aliases: the options and the effects differ too much to run the command instead.
 
 use std::ffi::OsString;
 
@@ -56,7 +56,7 @@ pub fn pointer(command: &str) -> Option<&'static str> {
     COMMANDS.iter().find(|(names, _)| names.contains(&command)).map(|(_, pointer)| *pointer)
 }
 
-/// Replaces the parser's guess by a pointer, if the word that it refused belongs to another tool's command.
+/// Replaces clap's suggestion with ours if the rejected argument is part of another tool's command.
 pub fn explain(mut error: clap::Error, typed: &[OsString], root: &clap::Command) -> clap::Error {
     let refused = error.get(ContextKind::InvalidSubcommand).or_else(|| error.get(ContextKind::InvalidArg));
     let Some(ContextValue::String(refused)) = refused else { return error };

@@ -47,7 +47,7 @@ struct State {
     is_over: AtomicBool,
 }
 
-/// What the run has sent to its stores. It moves between acknowledgements, which come a pack at a time.
+/// Bytes that the run has sent to its stores. This advances between acknowledgements, which arrive only once per pack.
 #[derive(Debug)]
 struct Traffic {
     counters: Arc<Counters>,
@@ -113,7 +113,7 @@ impl Monitor for ProgressLine {
                 if !self.state.is_uploading.load(Ordering::Relaxed) {
                     self.state.begin("uploading");
                 }
-                // Under the lock, so that no line is composed from half of this.
+                // Hold the lock, so that the drawing thread never sees a partial update.
                 let _words = lock(&self.state.words);
                 self.state.is_uploading.store(true, Ordering::Relaxed);
                 self.state.bytes.store(bytes, Ordering::Relaxed);
@@ -186,7 +186,7 @@ impl State {
             bytes = bytes.max(std::mem::take(&mut sent).min(total.saturating_sub(1)));
         }
         let per_second = words.rate.sample(now, bytes);
-        // The clock shows that the command lives while nothing else moves.
+        // The elapsed time shows that the command is alive even when there is no progress.
         let mut line = format!("{}:{:02} {}", now.as_secs() / 60, now.as_secs() % 60, words.stage);
         // Writing to a string cannot fail.
         if total > 0 {
@@ -217,8 +217,8 @@ impl State {
     }
 }
 
-/// Bytes per second over the last few seconds in which something moved. On a slow link, progress comes in
-/// steps that are further apart than that: the pause before a step counts too.
+/// Bytes per second over the last few seconds that had progress. On a slow link, updates can be further apart than that
+/// window, so the pause before an update is included.
 #[derive(Debug, Default)]
 struct Rate {
     /// Each time at which the count of bytes had changed.

@@ -1,7 +1,7 @@
-//! What happens to every value on the command line, whichever command it belongs to.
+//! Processing that applies to the argument values of all commands.
 //!
-//! Paths get their home directory, and values that nobody means get a warning. Both are done to the whole
-//! parser, so that a new option cannot be forgotten.
+//! `~` is expanded in paths, and suspicious values produce a warning. Both are applied to the whole parser, so that no
+//! new option can be missed.
 
 use std::any::TypeId;
 use std::collections::BTreeSet;
@@ -24,7 +24,7 @@ pub fn with_home(command: Command, home: &Home) -> Command {
     command.mut_args(|arg| expanding(arg, home.clone())).mut_subcommands(|below| with_home(below, home))
 }
 
-/// A path is known by its type; in a text, by the name that the help gives to the value.
+/// Path arguments are recognised by their type or, for strings, by their value name in the help.
 fn expanding(arg: Arg, home: Home) -> Arg {
     let kind = arg.get_value_parser().type_id();
     let name = arg.get_value_names().and_then(<[_]>::first).map(ToString::to_string).unwrap_or_default();
@@ -77,7 +77,7 @@ pub fn doubts_of_options(matches: &ArgMatches) -> BTreeSet<String> {
     found
 }
 
-/// Warnings about the variables that name a place to write to.
+/// Warnings about the environment variables that name a writable location.
 pub fn doubts_of_variables(environment: &Environment) -> Vec<String> {
     let doubt = |name: &str| {
         let path = environment.path(name)?;

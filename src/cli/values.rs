@@ -14,7 +14,7 @@ pub type Words<T> = [(&'static str, T, &'static str)];
 
 /// A parser that accepts only `words`.
 pub fn one_of<T: Copy + Send + Sync + 'static>(words: &'static Words<T>) -> impl TypedValueParser<Value = T> {
-    // A word without help is a former spelling.
+    // A value without help text is a deprecated alias, and is hidden.
     let possible =
         words.iter().map(|(word, _, help)| PossibleValue::new(*word).help(*help).hide(help.is_empty()));
     PossibleValuesParser::new(possible).try_map(|given| {

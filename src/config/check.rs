@@ -1,7 +1,6 @@
-//! Finds configuration mistakes that the schema alone cannot: mutually exclusive keys and incompatible
-//! stores.
+//! Finds configuration errors that the schema alone cannot: mutually exclusive keys and incompatible stores.
 //!
-//! Only a file without mistakes becomes `Settings`.
+//! Only a file without errors becomes `Settings`.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -18,7 +17,7 @@ use toml::de::DeTable;
 use crate::model::Settings;
 use crate::notify;
 
-/// Parses a configuration, or returns all its mistakes in line order.
+/// Parses a configuration, or returns all its errors in line order.
 pub fn check(source: &str) -> Result<Settings, Vec<Mistake>> {
     check_in(source, None)
 }

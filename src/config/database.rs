@@ -87,7 +87,7 @@ impl DatabaseSettings {
         files.chain(&mut self.socket).chain(&mut self.bin_dir).chain(&mut self.path)
     }
 
-    /// The way in which the database is saved; `None` if `engine` names none.
+    /// The engine and dump method; `None` if `engine` is not a known name.
     pub fn engine(&self) -> Option<Engine> {
         match (Engine::parse(&self.engine)?, self.method.as_deref()) {
             (Engine::Postgres, Some("base")) => Some(Engine::PostgresBase),

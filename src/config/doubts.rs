@@ -1,4 +1,4 @@
-//! Warnings about a valid configuration: values that are hardly meant, and patterns that cannot match.
+//! Warnings about a valid configuration: values that are probably unintended, and patterns that cannot match.
 
 use std::ops::Range;
 use std::path::Path;
@@ -16,7 +16,7 @@ use crate::model::{JobSettings, Settings};
 /// The warnings about values in `source`, the text of `settings`.
 pub fn of_values(source: &str, settings: &Settings) -> Vec<Mistake> {
     let (document, mut found) = parse(source, Settings::KEYS);
-    // `$HOME` is left as it stands if a directory has that name.
+    // `$HOME` is not expanded if a directory has that name.
     for (key, table) in named(document.get_ref(), "repository") {
         let Some(repository) = settings.repository.get(key.get_ref().as_ref()) else { continue };
         let written = texts(table.get("url")).into_iter().filter(|(url, _)| of_written_path(url).is_none());

@@ -74,7 +74,7 @@ pub const VARIABLES: &[(&str, &str)] = &[
 pub enum Base {
     /// lifeboat.toml.
     Configuration,
-    /// The index and the catalogue, which can be rebuilt.
+    /// The index and the files cache, which can be rebuilt.
     Cache,
     /// Pinned fingerprints and journals, which should persist.
     State,

@@ -1,4 +1,4 @@
-//! Spellings of earlier releases, and what took their place.
+//! Deprecated commands, options and keys, and their replacements.
 //!
 //! All of them are still accepted, and do what they did if that still has a meaning. They are hidden from
 //! help and manual. `config check` names those that a configuration uses.
@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use crate::model::Settings;
 
-/// Where a spelling is written.
+/// Where a deprecated name appears.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
     CommandLine,
@@ -29,7 +29,7 @@ const ONE_TIMEOUT: &str = "`timeout` sets all three time limits";
 const PROBED: &str = "it has no effect: `init` finds out whether the store has conditional writes, and \
                       backups are safe without them";
 
-/// Every former spelling, with what took its place.
+/// Every deprecated name, with its replacement.
 pub const FORMER: &[(Place, &str, &str)] = &[
     (Place::CommandLine, "replica add", "`replica sync NAME` fills a replica that is in the configuration"),
     (Place::CommandLine, "replica heal", "`replica sync --deep` does the same"),
@@ -56,14 +56,14 @@ pub const FORMER: &[(Place, &str, &str)] = &[
     (Place::Bucket, "settle", PROBED),
 ];
 
-/// A former key that a configuration uses.
+/// A deprecated key that a configuration uses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Used {
     pub key: String,
     pub instead: &'static str,
 }
 
-/// The former keys in `settings`.
+/// The deprecated keys in `settings`.
 pub fn used(settings: &Settings) -> Vec<Used> {
     let mut used = Vec::new();
     let mut note = |place: Place, table: &str, name: &str| {
@@ -96,7 +96,7 @@ pub fn used(settings: &Settings) -> Vec<Used> {
     used
 }
 
-/// The tasks that former keys expect to be done regularly.
+/// The recurring tasks that deprecated keys configure.
 pub fn expectations(settings: &Settings) -> Vec<Expectation> {
     let one = |kind: &str, name: &str, every: Option<Duration>| {
         Some(Expectation { kind: kind.to_owned(), name: name.to_owned(), every: every? })

@@ -37,7 +37,7 @@ impl HoursSettings {
     }
 }
 
-/// The timetable for `hours`, if there are any. Limits that were `typed` hold at all times.
+/// The timetable for `hours`, if there are any. Limits from the command line apply at all times.
 pub fn timetable(hours: &[HoursSettings], typed: Rates) -> Option<Timetable> {
     let hours = Some(hours.to_vec()).filter(|hours| !hours.is_empty())?;
     Some(Timetable(Arc::new(move || rates(&hours, typed, Zone::Machine, SystemClock.now().seconds))))

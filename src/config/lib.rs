@@ -59,7 +59,7 @@ pub enum SettingsError {
     #[error("the configuration {} has {}", escape::path(.path), count(.mistakes))]
     Mistakes {
         path: PathBuf,
-        /// All mistakes, in line order.
+        /// All errors, in line order.
         mistakes: Vec<Mistake>,
     },
 }
@@ -70,7 +70,7 @@ impl SettingsError {
     }
 }
 
-/// The configuration to use: the given file, or the first that exists in the usual places.
+/// The configuration to use: the given file, or the first that exists in the search path.
 pub fn locate(flag: Option<&Path>, environment: &Environment) -> Option<PathBuf> {
     let named = flag.map(Path::to_owned).or_else(|| environment.path("LIFEBOAT_CONFIG"));
     named.or_else(|| usual_places(environment).into_iter().find(|path| path.exists()))
@@ -134,7 +134,7 @@ impl Settings {
             repository.s3.ca_bundle.iter_mut().for_each(resolve);
             let replicas = repository.replica.iter_mut().map(|replica| &mut replica.url);
             for url in std::iter::once(&mut repository.url).chain(replicas) {
-                // The state directory knows a repository below `~/` by its address without a final slash.
+                // The state directory identifies a repository below `~/` by its address without a final slash.
                 let written = if url.starts_with("~/") { url.trim_end_matches('/') } else { url.as_str() };
                 *url = home.address(written, base);
             }

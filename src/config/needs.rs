@@ -1,10 +1,10 @@
-//! The secrets and files that a configuration names but does not contain, and so a new machine lacks.
+//! The secrets and files that a configuration names but does not contain, which a new machine therefore lacks.
 
 use monitoring::notify::model::SecretSource;
 
 use crate::model::Settings;
 
-/// What cannot be done without a secret or a file.
+/// What a secret or file is needed for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Purpose {
     Repository(String),
@@ -40,7 +40,7 @@ pub fn needs(settings: &Settings) -> Vec<(SecretSource, Purpose)> {
     named
 }
 
-/// Where a secret is, for people; `None` if it stands in the configuration.
+/// Describes where a secret comes from; `None` if it is written in the configuration.
 pub fn describe(source: &SecretSource) -> Option<String> {
     Some(match source {
         SecretSource::File(path) => path.to_string_lossy().into_owned(),

@@ -69,7 +69,7 @@ const TIME_ZONE: Kind = Kind::Checked("the name of a time zone such as \"Europe/
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Within {
     interval: Interval,
-    /// True for `6m`, which may be meant as minutes or as months. Nothing is forgotten by it.
+    /// True for `6m`, which may be meant as minutes or as months. Such a value never causes a snapshot to be forgotten.
     pub is_unclear: bool,
 }
 

@@ -237,7 +237,7 @@ pub fn remember_met(context: &Context, indexed: &IndexedRepository) {
     }
 }
 
-/// How a count ends, after its result, if it has met `missing` chunks without a pack.
+/// The outcome of a command that has already printed its totals, and found `missing` chunks without a pack.
 pub fn counted(missing: u64, context: &Context) -> Outcome {
     if missing == 0 {
         return Outcome::Done;

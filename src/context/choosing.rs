@@ -112,7 +112,8 @@ pub fn choose_for(
     Ok(chosen)
 }
 
-/// `chosen`, unless it lacks `path` and another job of its host has that. People name a file, and not the job that saves it.
+/// `chosen`, unless it lacks `path` and another job of its host has that. Users know the file that they want, but not
+/// which job backs it up.
 fn or_other_job(
     context: &Context,
     reading: &Reading<'_>,
@@ -223,7 +224,7 @@ pub fn own_hosts(context: &Context) -> Result<Vec<String>, Failure> {
 }
 
 /// The named snapshots, oldest first; without names, all that `filter` matches. Reports unreadable ones, and the
-/// options that have left none.
+/// options that made the result empty.
 pub fn select(
     context: &Context,
     repository: &Repository,
@@ -259,7 +260,7 @@ pub fn select(
     Ok(snapshot_list)
 }
 
-/// Those of `options` that were given, each after a space, with the time that it was taken for.
+/// Those of `options` that were given, each after a space, with the time that it resolved to.
 pub fn time_options(options: [(&str, Option<Timestamp>); 2]) -> String {
     options
         .into_iter()
@@ -267,7 +268,7 @@ pub fn time_options(options: [(&str, Option<Timestamp>); 2]) -> String {
         .collect()
 }
 
-/// Names the options of `filter` that have left none of `all`; `None` if some are left, or there were none.
+/// Names the options of `filter` that match none of `all`; `None` if some snapshot matches, or `all` is empty.
 fn why_none(filter: &Filter, all: &[Snapshot]) -> Option<String> {
     let leaves_none = |filter: &Filter| !all.iter().any(|snapshot| filter.fits(snapshot));
     if all.is_empty() || !leaves_none(filter) {
@@ -351,7 +352,7 @@ pub fn follow_renames(
     };
     let revoked =
         epoch_store::newest_intact(repository.client(), repository.keyring()).unwrap_or_default().revoked;
-    // Nothing may keep the hosts from being restored by the names that they had.
+    // Only a warning: hosts must remain restorable under their old names.
     if let Err(error) = members::note_renames(repository, &mut snapshot_list.snapshots, &revoked, is_wanted) {
         context.output.warning(&format!("renamed hosts are not known: {}", Failure::from(error).message()));
     }
@@ -361,7 +362,8 @@ pub fn shares_source(one: &Snapshot, other: &Snapshot) -> bool {
     one.sources.iter().any(|source| other.sources.contains(source))
 }
 
-/// Warns if `name` has picked the snapshot `chosen` of another host, although one of this machine `has_it` too.
+/// Warns if `name` has picked the snapshot `chosen` of another host, although a snapshot of this machine also satisfies
+/// `has_it`.
 pub fn warn_of_other_host(
     context: &Context,
     repository: &Repository,

@@ -1,4 +1,4 @@
-//! The way to the person or program that runs a command. The terminal is one; tests bring their own.
+//! The interface to the user or program that runs a command. Implemented by the terminal, and by tests.
 
 use std::fmt::Debug;
 use std::io::Write;
@@ -14,9 +14,9 @@ pub trait Console: Debug + Sync {
     fn say(&self, line: &str);
     /// Where the result goes.
     fn out(&self) -> Box<dyn Write>;
-    /// Fails if nobody can be asked.
+    /// Prompts for a line; fails if there is no user to ask.
     fn ask(&self, prompt: &str) -> SysResult<String>;
-    /// Whether somebody sees what is said, and can answer.
+    /// Whether a user sees the messages and can answer prompts.
     fn is_attended(&self) -> bool;
     fn progress(&self, options: ProgressOptions) -> Box<dyn Progress>;
 }

@@ -1,5 +1,4 @@
-//! Remembers on which mounted disk a local repository lies, so that a disk that is away can be told from a
-//! repository that is gone.
+//! Remembers on which mounted disk a local repository lies, to distinguish an unmounted disk from a deleted repository.
 //!
 //! The disk is found by device numbers, not in the table of mounts: in the sandbox of a systemd unit, the
 //! repository's own directory is a mount.
@@ -18,7 +17,7 @@ use crate::{Context, RepositoryChoice};
 
 const FILE_MAX_BYTES: u64 = 64 << 10;
 
-/// What was true of a repository's directory when it was last there.
+/// The mount point and owner of a repository's directory when it was last seen.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Disk {
     /// The mount point, as bytes; empty for the root file system.
@@ -45,7 +44,7 @@ pub fn has_repository(dir: &Path) -> bool {
     dir.join(CONFIG_KEY).exists()
 }
 
-/// Notes the disks of those stores that are there. Errors are ignored, because every backup tries again.
+/// Records the disks of the stores that are present. Errors are ignored, because every backup tries again.
 pub fn remember(context: &Context, choice: &RepositoryChoice) {
     let note = |dir: PathBuf| {
         let real = dir.canonicalize().ok().filter(|real| has_repository(real))?;

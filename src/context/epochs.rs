@@ -1,4 +1,4 @@
-//! The lock that stands in for a store's conditional writes, as far as one machine can.
+//! A machine-local lock that partly substitutes for a store's conditional writes.
 
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixListener};

@@ -42,7 +42,7 @@ pub struct Failure {
     pub is_broken_pipe: bool,
     /// True if the message begins with the job that failed.
     names_job: bool,
-    /// True if nothing at all is where a repository was expected, so that the message advises making one.
+    /// True if the repository's location is empty or missing, so that the message advises creating one.
     pub is_vacant: bool,
     /// True if the repository was deleted from a bucket that keeps versions.
     pub is_hidden: bool,
@@ -81,7 +81,7 @@ impl Failure {
         Self { is_vacant, ..self }
     }
 
-    /// A mistake in the command line or the configuration.
+    /// An error in the command line or the configuration.
     pub fn usage(message: impl Into<String>) -> Self {
         Self::new(ErrorKind::Usage, message)
     }
@@ -106,7 +106,7 @@ impl Failure {
         self
     }
 
-    /// Sets what leads out of the failure, which is also its hint.
+    /// Sets the remedy, and uses its advice as the hint.
     pub fn remedied_by(self, remedy: Remedy) -> Self {
         if remedy == Remedy::None {
             return self;

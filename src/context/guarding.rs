@@ -24,7 +24,7 @@ pub struct TrustedArg {
 }
 
 impl TrustedArg {
-    /// Makes the consent hold for the rest of the command.
+    /// Applies `--trusted` for the rest of the command.
     pub fn apply(&self, context: &Context) {
         context.trusts_removed_keys.set(self.trusted);
     }

@@ -310,7 +310,7 @@ impl From<&SourceError> for Failure {
     }
 }
 
-/// Shows the first mistakes of a configuration, and where the others are listed.
+/// Shows a configuration's first validation errors, and where the others are listed.
 impl From<&SettingsError> for Failure {
     fn from(error: &SettingsError) -> Self {
         const SHOWN: usize = 3;

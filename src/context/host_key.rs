@@ -1,7 +1,7 @@
 //! The key that `host add` makes for a host.
 //!
-//! It stays in the state directory, so that a second run writes the same file.
-//! It gives a thief of this machine nothing: the restorer's key that is needed here can make any other.
+//! It stays in the state directory, so that a second run writes the same file. An attacker who steals this machine
+//! gains nothing from it: the command needs a restorer's key, which can create any other key.
 
 use engine::base::secret::SecretText;
 use engine::crypto::recipients::SlotRecipient;

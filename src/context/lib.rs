@@ -66,8 +66,8 @@ use crate::exit::Failure;
 use crate::output::{Output, WarningFilter};
 use crate::secrets::PassphraseSource;
 
-/// File in the state directory while `setup` tries the schedule. A shared ssh connection that is open then may be
-/// gone at night.
+/// Marker file in the state directory while `setup` tests the schedule. It disables ssh connection sharing, because a
+/// connection that is open now may be gone when the real run starts.
 pub const ON_TRIAL: &str = "schedule-on-trial";
 
 pub struct Context {
@@ -82,13 +82,13 @@ pub struct Context {
     past_damage: RefCell<BTreeMap<String, ErrorKind>>,
     /// Reports each non-fatal local problem once.
     pub listener: Listener,
-    /// True if the repository lacks snapshots that this machine made, and nobody has acknowledged it.
+    /// True if the repository lacks snapshots that this machine made, and the loss has not been acknowledged.
     pub has_lost_snapshots: Cell<bool>,
     /// True if the command was told to trust the snapshots of removed keys.
     pub trusts_removed_keys: Cell<bool>,
-    /// True if the command lists the damage that it meets, so that no warning needs to.
+    /// True if the command lists the damage that it finds, so that separate warnings are unnecessary.
     pub lists_damage: Cell<bool>,
-    /// True if the command is about the replicas, so that none is excused for being unmounted.
+    /// True if the command operates on the replicas, so that unmounted ones are not skipped.
     pub expects_all_replicas: Cell<bool>,
     settings: OnceCell<Settings>,
     interrupt: Interrupt,
@@ -161,7 +161,7 @@ impl Context {
         Ok(self.settings.get_or_init(|| settings))
     }
 
-    /// Warns of values in the configuration that are hardly meant; for commands that act on them for good.
+    /// Warns about configuration values that are probably mistakes; for commands that act on them irreversibly.
     pub fn question_settings(&self) {
         let Some(path) = config::locate(self.global.config.as_deref(), &self.environment) else { return };
         // Settings come first: a pipe can be read only once. The command itself reports what is wrong.
@@ -189,7 +189,8 @@ impl Context {
         }
     }
 
-    /// How a command that succeeds ends, if it has skipped anything. Damage takes precedence.
+    /// The error kind that sets the exit status of an otherwise successful command, if it skipped anything. Damage
+    /// takes precedence.
     pub fn skipped_kind(&self) -> Option<ErrorKind> {
         let lost = self.has_lost_snapshots.get().then_some(ErrorKind::Damage);
         self.past_damage.borrow().values().copied().chain(lost).max_by_key(|kind| *kind == ErrorKind::Damage)
@@ -217,7 +218,7 @@ impl Context {
         &self.interrupt
     }
 
-    /// The directory of the local index and catalogue.
+    /// The directory of local caches, such as the index.
     pub fn cache_dir(&self) -> Result<PathBuf, Failure> {
         let configured = &self.settings()?.defaults.cache_dir;
         self.directory(&self.global.cache_dir, "LIFEBOAT_CACHE_DIR", configured, Base::Cache)
@@ -246,7 +247,7 @@ impl Context {
         })
     }
 
-    /// The directories of the repository and its replicas, which no backup takes.
+    /// The directories of the repository and its replicas, which backups always exclude.
     pub fn repository_directories(&self, job: Option<&JobSettings>) -> Vec<PathBuf> {
         // An unknown repository is reported when it is opened.
         let Ok(choice) = self.repository(job) else { return Vec::new() };
@@ -274,9 +275,9 @@ impl Context {
         Ok(paths)
     }
 
-    /// Says so if the process has taken more memory than it was told to.
+    /// Warns if the process exceeded the requested memory limit.
     pub fn report_memory(&self) {
-        // Only a command that has gone by a limit has read the configuration for it.
+        // Only a command that applied a limit has already read the configuration.
         let configured = || self.settings().ok()?.defaults.memory_limit;
         if Budget::of_process().limit_bytes() < u64::MAX
             && let Some(asked) = self.global.memory_limit.or_else(configured).filter(|bytes| *bytes > 0)

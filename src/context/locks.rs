@@ -1,4 +1,4 @@
-//! What the commands for Object Lock share: the stores one by one, and how failures are shown.
+//! Helpers for the Object Lock commands: opening each store, and reporting failures.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -37,7 +37,7 @@ pub fn ledger(context: &Context, place: &Place) -> Ledger {
     context.local_paths().map_or_else(|_| Ledger::default(), |local| Ledger::of(&local, place))
 }
 
-/// Renews the locks of `repository` as a backup does, for a command that adds snapshots in its stead.
+/// Renews the locks of `repository` as a backup does, for a command that adds snapshots without a backup.
 pub fn renew(context: &Context, repository: &Repository, windows: Windows) -> Result<(), Failure> {
     let (client, interrupt) = (repository.client(), context.interrupt_flag());
     if Place::all(client, interrupt)?.iter().all(|place| place.policy().is_none()) {
@@ -54,7 +54,8 @@ pub fn renew(context: &Context, repository: &Repository, windows: Windows) -> Re
     Ok(())
 }
 
-/// Makes a recovery of the clusters `systems` to their latest state partial, if a bucket hides the end of a log.
+/// Marks a recovery of the clusters `systems` to their latest state as partial, if the end of their WAL was deleted
+/// from a versioned bucket.
 pub fn tell_of_hidden_log(context: &Context, repository: &Repository, systems: BTreeSet<u64>) {
     for system in systems {
         let places = Place::all(repository.client(), context.interrupt_flag()).map_err(LockError::Store);
@@ -67,7 +68,7 @@ pub fn tell_of_hidden_log(context: &Context, repository: &Repository, systems: B
                 );
                 context.skip(&Skipped { text, kind: ErrorKind::Partial });
             }
-            // Nothing may keep the rest from being recovered.
+            // Only a warning, so that the rest is still recovered.
             Err(error) => context.output.warning(Failure::from(&error).message()),
         }
     }

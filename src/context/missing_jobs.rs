@@ -58,8 +58,8 @@ pub fn missing(
     Ok(missing)
 }
 
-/// The jobs that a drill of `repository` should find there, but which have no backup. A machine without jobs
-/// of its own, such as a CI runner, goes by the published configurations.
+/// The jobs that a drill of `repository` should find there, but which have no backup. A machine without jobs of its
+/// own, such as a CI runner, uses the published configurations.
 pub fn undrilled(
     context: &Context,
     repository: &Repository,
@@ -85,7 +85,8 @@ pub fn undrilled(
     Ok(missing)
 }
 
-/// What `find` misses in `snapshot_list`. An outline of the other hosts does not prove that a job has no backup.
+/// The jobs that `find` reports as missing, checked again with every host's newest snapshots if `snapshot_list` is only
+/// an outline, which cannot prove that a job has no backup.
 pub fn confirmed(
     context: &Context,
     repository: &Repository,

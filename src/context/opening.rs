@@ -106,7 +106,7 @@ pub fn store(context: &Context, choice: &RepositoryChoice, expect: Expect<'_>) -
     Ok(client)
 }
 
-/// One store of `choice` by itself, whatever it holds.
+/// Opens a single store of `choice`, without checking its contents.
 pub fn single(context: &Context, choice: &RepositoryChoice, url: &str) -> Result<Client, Failure> {
     Ok(connect(&choice.stores().only(url), Expect::Anything, None, context.interrupt_flag())?)
 }
@@ -234,7 +234,7 @@ pub fn repository(context: &Context, job: Option<&JobSettings>, role: Role) -> R
     chosen(context, &context.repository(job)?, role)
 }
 
-/// Like [`repository`], and asks early for what a backup or a restore reads first.
+/// Like [`repository`], and prefetches what a backup or a restore reads first.
 pub fn repository_for(
     context: &Context,
     job: Option<&JobSettings>,
@@ -287,22 +287,22 @@ pub fn refuse_single_replica(
     Err(Failure::usage(text).hint(format!("use --repo {name}")))
 }
 
-/// True if the record of a snapshot is gone, and nobody has accepted that.
+/// True if the record of a snapshot is gone, and the loss has not been accepted.
 pub fn has_lost_records(context: &Context, repository: &Repository) -> Result<bool, Failure> {
     Ok(warn_of_losses(context, &census(context, repository)?))
 }
 
-/// The census of the repository, at the time of `--as-of` if that is given.
+/// The statuses of the repository's snapshots, at the time of `--as-of` if that is given.
 pub fn census(context: &Context, repository: &Repository) -> Result<Census, Failure> {
     Ok(if context.global.as_of.is_some() { take::past(repository) } else { take::now(repository) }?)
 }
 
-/// Says so, and returns true, if `census` has a loss that nobody has accepted.
+/// Warns and returns true if the snapshot statuses include a loss that has not been accepted.
 pub fn warn_of_losses(context: &Context, census: &Census) -> bool {
     warn_if_lost(context, census.open_losses().next().is_some())
 }
 
-/// Like [`warn_of_losses`], for the verdict of a census.
+/// Like [`warn_of_losses`], for a result that is already known.
 pub fn warn_if_lost(context: &Context, is_lost: bool) -> bool {
     if is_lost {
         context

@@ -20,7 +20,7 @@ use crate::secrets::read_file;
 /// Attempts allowed for typing a name to confirm.
 const TRIES: usize = 3;
 
-/// The person at the terminal, if any.
+/// The operator at the terminal, if any.
 pub struct People {
     output: Output,
     secrets: Vec<(String, PathBuf)>,

@@ -1,4 +1,4 @@
-//! What a command says, asks and writes, as `--quiet`, `--json` and the colours allow.
+//! A command's messages, prompts and results, subject to `--quiet`, `--json` and the colour settings.
 
 use std::collections::HashSet;
 use std::io::{self, BufWriter, Write};

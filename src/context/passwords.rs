@@ -24,7 +24,7 @@ pub fn password(settings: &DatabaseSettings) -> Result<Option<SecretText>, Failu
         .transpose()
 }
 
-/// Each is read when it is first needed, and only once.
+/// The jobs' database passwords. Each is read when it is first needed, and only once.
 #[derive(Debug)]
 pub struct JobPasswords(Vec<(DatabaseSettings, OnceLock<Option<SecretText>>)>);
 
@@ -35,7 +35,8 @@ impl JobPasswords {
 }
 
 impl Passwords for JobPasswords {
-    /// A snapshot that names another address than the job must not be told its password.
+    /// Returns a job's password only if the dump has the job's address, so that a snapshot cannot send it to another
+    /// server.
     fn of(&self, dump: &Attachment) -> Option<SecretText> {
         let variable =
             engines::facts(dump.engine().filter(|engine| engine.has_server())?).password_variable?;

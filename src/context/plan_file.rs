@@ -1,4 +1,4 @@
-//! Reads a plan file, and reports its mistakes and warnings.
+//! Reads a plan file, and reports its errors and warnings.
 
 use std::path::Path;
 

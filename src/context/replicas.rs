@@ -17,7 +17,7 @@ use serde::Serialize;
 use crate::exit::{Failure, Outcome};
 use crate::{Context, RepositoryChoice};
 
-/// `choice`, but giving up quickly on a replica that has never responded: the others can stand in for it.
+/// `choice`, but giving up quickly on a replica that has never responded: the others can be used instead.
 pub fn impatient(choice: &RepositoryChoice) -> RepositoryChoice {
     let mut quick = choice.clone();
     quick.tuning.first_answer_limit = FIRST_ANSWER_LIMIT;
@@ -29,7 +29,7 @@ pub fn no_replicas() -> Failure {
         .hint("name further stores in the configuration: [[repository.NAME.replica]] with name and url")
 }
 
-/// Makes every listing depend on all required replicas, and fails if one is already known to be away. That is
+/// Makes every listing depend on all required replicas, and fails if one is already known to be unreachable. That is
 /// necessary before snapshots are declared invalid: the missing replica may have the last copy of one.
 pub fn demand_all(client: &Client) -> Result<(), Failure> {
     Ok(collect::replicas::demand_all(client)?)
@@ -86,7 +86,7 @@ pub fn warn_of_gaps(context: &Context, client: &Client) {
     }
 }
 
-/// `remedy`; or if nothing else is left to do, the sync of a replica that is away.
+/// Returns `remedy` or, if there is none and a replica is unreachable, the advice to sync that replica.
 pub fn or_sync(client: &Client, remedy: Remedy) -> Remedy {
     match (remedy, client.away().into_iter().next()) {
         (Remedy::None, replica @ Some(_)) => Remedy::Sync { replica },

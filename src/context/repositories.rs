@@ -99,7 +99,7 @@ impl Context {
         Ok(choice)
     }
 
-    /// The address of a repository as it was typed, with the home directory written out.
+    /// The address of a repository as it was typed, with the home directory expanded.
     pub fn address(&self, url: &str) -> String {
         self.environment.home().address(url, Path::new(""))
     }
@@ -117,8 +117,8 @@ impl Context {
             .find(|(_, one)| one.replica.is_empty() && place::is_same(&one.url, url))
     }
 
-    /// The key file that `setup` has made for the repository at `url`, which then has no passphrase to ask for. The
-    /// key of a host that has joined a fleet does not count: it has few rights, and must not gain more.
+    /// The key file that `setup` has made for the repository at `url`, which then has no passphrase to ask for. The key
+    /// of a host that has joined a fleet does not count: it has few permissions, and must not gain more.
     pub fn key_of_setup(&self, url: &str) -> Option<&Path> {
         let file = self.configured_at(url)?.1.identity_file.first()?;
         (file.ends_with(KEY_FILE) && file.exists() && self.is_made_by_setup()).then_some(file)

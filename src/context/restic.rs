@@ -1,4 +1,4 @@
-//! Finds a repository of restic and its password, by restic's own variables unless they are given.
+//! Locates a restic repository and its password, from the options or else from restic's environment variables.
 
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
@@ -30,7 +30,7 @@ pub struct Request {
     pub insecure_no_password: bool,
 }
 
-/// Finds restic's repository and its address, before anybody is asked for a password.
+/// Finds restic's repository and its address, before prompting for a password.
 pub fn find(request: &Request, context: &Context) -> Result<(String, Locked), Failure> {
     let variable = context.environment.get("RESTIC_REPOSITORY").map(|url| url.to_string_lossy().into_owned());
     let typed =
@@ -100,7 +100,7 @@ pub fn password(request: &Request, context: &Context) -> Result<Zeroizing<Vec<u8
 fn password_in(file: &Path) -> Result<Vec<u8>, Failure> {
     let read = read_bounded(file, FILE_MAX_BYTES).map_err(|error| Failure::of(ErrorKind::Key, &error))?;
     let read = Zeroizing::new(read);
-    // Only a byte order mark makes it text that is decoded: a password may be any bytes.
+    // The file is only decoded if it has a byte order mark: a password may be any bytes.
     let is_marked =
         [&b"\xff\xfe"[..], b"\xfe\xff", b"\xef\xbb\xbf"].iter().any(|mark| read.starts_with(mark));
     let plain = saved::bytes(&read).ok().filter(|_| is_marked).unwrap_or(read);

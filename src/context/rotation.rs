@@ -1,6 +1,8 @@
-//! Notes which disk is at a repository's address, and carries the keys from one to the next; see `repo::rotation`.
+//! Tracks which rotating disk is at a repository's address, and copies the keys from one disk to the next; see
+//! `repo::rotation`.
 //!
-//! Replicas have one config, so a disk among them has its label in a file. Only `status` relies on that one.
+//! Replicas share one config, so a replica's disk keeps its label in a separate file. Only `status` relies on that
+//! label.
 
 use std::collections::HashSet;
 use std::path::Path;
@@ -45,7 +47,7 @@ pub fn load_from(state: &Path, location: &str) -> Rotation {
     read_json(&Known::of(state, location).file(FILE), FILE_MAX_BYTES).unwrap_or_default()
 }
 
-/// Changes the notes about `location`, and returns them.
+/// Updates the rotation state of `location`, and returns it.
 pub fn update(context: &Context, location: &str, change: impl Fn(&mut Rotation)) -> Rotation {
     let changed = || {
         let before = load(context, location);
@@ -56,7 +58,7 @@ pub fn update(context: &Context, location: &str, change: impl Fn(&mut Rotation))
     let (is_new, rotation) = changed();
     let Some(state) = context.state_dir().ok().filter(|_| is_new) else { return rotation };
     let file = Known::of(&state, location).file(FILE);
-    // Jobs run side by side. Whatever prevents the lock prevents the write too, which is reported.
+    // Jobs may run concurrently. Whatever prevents the lock prevents the write too, which is reported.
     let _lock =
         file.parent().map(|dir| create_private_dir(dir).map(|()| acquire_waiting(&dir.join("disks.lock"))));
     let (_, rotation) = changed();
@@ -66,12 +68,12 @@ pub fn update(context: &Context, location: &str, change: impl Fn(&mut Rotation))
     rotation
 }
 
-/// A replica may be opened by itself too, where its label is not seen. So its notes have another name.
+/// A replica can also be opened on its own, and then its label is not read. So its state is stored under another key.
 fn as_replica(location: &str) -> String {
     format!("replica://{location}")
 }
 
-/// The notes about each address of `choice`.
+/// The rotation state of each address of `choice`.
 pub fn turns(context: &Context, choice: &RepositoryChoice) -> Vec<Turns> {
     let at = |(number, url): (usize, &str)| {
         let location = place::parse(url).ok()?.location();
@@ -88,7 +90,8 @@ pub fn turns(context: &Context, choice: &RepositoryChoice) -> Vec<Turns> {
     choice.urls().enumerate().filter_map(at).collect()
 }
 
-/// The replicas of `choice`, without the unmounted mirrors that `swap_within` excuses. Listings show later what they have missed.
+/// The replicas of `choice`, without the unmounted mirrors whose absence `swap_within` allows. Listings show later what
+/// they have missed.
 pub fn expected_replicas(context: &Context, choice: &RepositoryChoice) -> Vec<ReplicaSpec> {
     let is_excused = |spec: &ReplicaSpec| {
         let limit = context
@@ -110,7 +113,7 @@ pub fn expected_replicas(context: &Context, choice: &RepositoryChoice) -> Vec<Re
         .collect()
 }
 
-/// Says which disks a search has not seen.
+/// Reports the disks that were not searched because they are not connected.
 pub fn name_unsearched(context: &Context) {
     let all = context.repository(None).map(|choice| turns(context, &choice)).unwrap_or_default();
     let away = all.iter().filter(|at| at.replica.is_none()).flat_map(|at| at.rotation.away());
@@ -128,7 +131,7 @@ fn may_turn(client: &Client) -> bool {
     client.store().replicas().is_none() && !Scheme::of(&client.location()).is_bucket()
 }
 
-/// Changes the note of the disk that holds `config`, which is at the address of `client` now.
+/// Updates the record of the disk that holds `config`, which is at the address of `client` now.
 pub fn note(context: &Context, (client, config): (&Client, &Config), change: impl Fn(&mut Disk)) -> Rotation {
     if !may_turn(client) {
         return Rotation::default();
@@ -139,7 +142,7 @@ pub fn note(context: &Context, (client, config): (&Client, &Config), change: imp
     })
 }
 
-/// Changes the note of each disk among the replicas of `client`. Returns the notes about their addresses.
+/// Updates the record of each disk among the replicas of `client`. Returns the rotation state of their addresses.
 fn change_replicas(
     context: &Context,
     (client, config): (&Client, &Config),
@@ -165,8 +168,8 @@ fn change_replicas(
     noted.collect()
 }
 
-/// Notes the disks among the replicas of `disk`. Those that `is_whole` names have everything now. Returns those that take
-/// turns, and may be damaged.
+/// Records the disks among the replicas, and a backup time for those that the callback reports as complete. Returns the
+/// rotating disks that may be damaged.
 pub fn note_replicas(
     context: &Context,
     disk: (&Client, &Config),
@@ -180,7 +183,8 @@ pub fn note_replicas(
     turning.filter_map(|mut all| all.disks.pop()).filter(|disk| disk.is_damaged).collect()
 }
 
-/// Notes the result of a check for the connected disks. It has read the replicas as one, so any may have what `wear` awaits.
+/// Records the result of a check for the connected disks. The check read the replicas as one store, so any of them may
+/// hold the unrepaired objects in `wear`.
 pub fn checked(context: &Context, disk: (&Client, &Config), is_damaged: bool, wear: &Wear) {
     let now = Some(context.clock.now());
     note(context, disk, |disk| (disk.checked, disk.is_damaged) = (now, is_damaged));
@@ -204,10 +208,10 @@ pub fn unlabel(dir: &Path) -> Result<(), Failure> {
     Ok(remove_if_present(&dir.join(RESERVED_SEGMENT).join(LABEL))?)
 }
 
-/// Gives a disk that has been away the keys that it has missed, before any is tried on it.
+/// Copies to a reconnected disk the keys that changed in its absence, before any key is tried on it.
 pub fn welcome(context: &Context, choice: &RepositoryChoice, client: &Client) {
     let known = load(context, &client.location());
-    // Over a network, a second look at the config is worth its time only once another disk is known.
+    // Over a network, reading the config again is only worthwhile if another disk is known.
     if !may_turn(client)
         || known.disks.is_empty()
         || known.disks.len() == 1 && directory_of(&choice.url).is_none()
@@ -229,7 +233,7 @@ pub fn welcome(context: &Context, choice: &RepositoryChoice, client: &Client) {
     }
 }
 
-/// Makes the keys on the disk and those that this machine carries the same, and returns them.
+/// Synchronises the keys on the disk with this machine's copy, and returns them.
 fn exchange_keys(context: &Context, (client, config): (&Client, &Config)) -> Result<CarriedKeys, Failure> {
     let known = Known::of(&context.state_dir()?, &client.location());
     let mut carried = CarriedKeys::load(&known);
@@ -263,7 +267,7 @@ pub fn carry_keys(context: &Context, repository: &Repository) -> Result<(), Fail
     Ok(())
 }
 
-/// To be called after keys were added, removed or rotated. Names the disks that do not know yet.
+/// To be called after keys were added, removed or rotated. Warns about the disks that still have the old keys.
 pub fn keys_changed(context: &Context, repository: &Repository) {
     if let Err(failure) = carry_keys(context, repository) {
         context
@@ -283,7 +287,7 @@ pub fn keys_changed(context: &Context, repository: &Repository) {
     }
 }
 
-/// Refuses a backup to a disk that was given up, and tells a reader that another disk has newer backups.
+/// Refuses a backup to a disk that was removed, and warns other commands if another disk has newer backups.
 pub fn admit(
     context: &Context,
     (client, config): (&Client, &Config),

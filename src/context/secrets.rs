@@ -191,7 +191,8 @@ pub fn first_line(mut from: impl Read, what: &str) -> Result<SecretText, Failure
     Ok(passphrase)
 }
 
-/// What nobody would type when asked for this secret. It stays, because something may be sealed with it.
+/// Describes characters in the secret that are probably unintended. They are not removed, because a key may already be
+/// encrypted with them.
 fn oddity(secret: &SecretText) -> Option<&'static str> {
     if secret.expose().contains('\0') {
         return Some("looks like UTF-16 or UTF-32; save it as UTF-8, unless it has always been like this");

@@ -1,6 +1,6 @@
-//! Opens a repository as a machine that has never seen it: with the user's key, and without any local files.
+//! Opens a repository as a new machine would: with the user's key, and without any local files.
 //!
-//! A cache or a remembered state could make a repository look whole that nobody else can use.
+//! A local cache or state could make a repository look intact although no other machine can use it.
 
 use std::cell::{Cell, OnceCell};
 
@@ -41,7 +41,7 @@ impl<'a> Stranger<'a> {
         })
     }
 
-    /// Like [`Self::new`], with the key that has opened `repository`, so that nobody is asked twice.
+    /// Like [`Self::new`], with the key that has opened `repository`, so that the user is not prompted twice.
     pub fn with_key_of(
         context: &'a Context,
         choice: &'a RepositoryChoice,

@@ -15,7 +15,7 @@ use engine::sys::parallel;
 use crate::Context;
 use crate::exit::Failure;
 
-/// Brings back the better versions of incomplete snapshots, forgets the needless ones, and says so.
+/// Reinstates the better versions of incomplete snapshots, forgets the superseded ones, and reports both.
 pub fn settle(context: &Context, repository: &Repository, is_dry_run: bool) -> Result<(), Failure> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let visibility = Visibility::read(client, keyring)?;

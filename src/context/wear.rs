@@ -1,4 +1,4 @@
-//! Tells people of objects that had to be mended, whichever command has read them, and notes them for `status`.
+//! Warns about objects that had to be repaired on read, in any command, and records them for `status`.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -21,10 +21,10 @@ use crate::rotation;
 use crate::secrets::OtherKeys;
 use crate::{Context, RepositoryChoice};
 
-/// Mended objects that one command names. `check` lists all.
+/// Maximum number of repaired objects that one command names. `check` lists all.
 const NAMED_MAX: usize = 3;
 
-/// The place of the repository at `url`, however that is spelled.
+/// The canonical location of the repository at `url`, however that is spelled.
 fn place_of(url: &str) -> String {
     match directory_of(url) {
         Some(path) => path.canonicalize().unwrap_or(path).to_string_lossy().into_owned(),
@@ -36,7 +36,7 @@ fn disks_at(state: &Path, url: &str) -> Rotation {
     place::parse(url).map(|place| rotation::load_from(state, &place.location())).unwrap_or_default()
 }
 
-/// Like `place_of`, for the disk that is there now. Each of several has its own wear.
+/// Like `place_of`, for the disk that is connected now. Each rotating disk has its own repair log.
 fn disk_of(state: &Path, url: &str) -> String {
     let rotation = disks_at(state, url);
     place_of(url) + &rotation.disks.last().map(|disk| disk.id.suffix()).unwrap_or_default()
@@ -70,7 +70,7 @@ pub fn observer(context: &Context, choice: &RepositoryChoice) -> Observer {
     }))
 }
 
-/// Why a side file was not stored, and what to do.
+/// Why a sidecar was not stored, and what to do.
 pub fn refusal(error: &StoreError) -> String {
     match error {
         StoreError::Denied { location, .. } if Scheme::of(location).has_policy() => {
@@ -80,7 +80,8 @@ pub fn refusal(error: &StoreError) -> String {
     }
 }
 
-/// What commands on this machine have mended in the repository at `url`, and no check has seen repaired.
+/// Objects in the repository at `url` that this machine had to repair on read, and that no check has found intact
+/// since.
 pub fn waiting(context: &Context, url: &str) -> Wear {
     let state = context.state_dir().ok().filter(|_| context.global.as_of.is_none());
     let mut wear = state
@@ -90,14 +91,14 @@ pub fn waiting(context: &Context, url: &str) -> Wear {
     wear
 }
 
-/// Makes `wear` what `status` shows for the repository `title` at `url`.
+/// Saves the repair log that `status` shows for the repository `title` at `url`.
 pub fn note(context: &Context, title: &str, url: &str, wear: Wear) -> Result<(), Failure> {
     let state = context.state_dir()?;
     Ok(WearNote { repository: title.to_owned(), place: disk_of(&state, url), disk: None, wear }
         .save(&state)?)
 }
 
-/// The notes about the configured repositories under their names; without a configuration, all.
+/// The repair logs of the configured repositories under their names; without a configuration, all.
 pub fn noted(context: &Context) -> Result<Vec<WearNote>, Failure> {
     let names = context.settings()?.repository.keys();
     let configured: Vec<_> =

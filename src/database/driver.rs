@@ -1,4 +1,4 @@
-//! What Lifeboat needs to know of a database engine. Each engine answers in its own folder; `engines` lists them.
+//! What Lifeboat needs to know of a database engine. Each engine implements it in its own module; `engines` lists them.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -34,7 +34,7 @@ pub trait Driver: Sync {
     fn daemon(&self) -> Option<&dyn Daemon> {
         None
     }
-    /// Where the server in the directory `data` listens, if its files tell. Its clients then run as its account.
+    /// Where the server in the directory `data` listens, if its files say so. Its clients then run as its account.
     fn address_in(&self, _data: &Path) -> Option<io::Result<(Option<PathBuf>, Option<u16>)>> {
         None
     }
@@ -64,12 +64,12 @@ pub struct Facts {
     pub table_count: &'static str,
     /// The engine by which a plan names its SQL, and how its client prints "true".
     pub dialect: Option<(Engine, &'static str)>,
-    /// The state of a database whose load was cut off after its first change, if a repeat mends that.
+    /// The state of a database whose load was cut off after its first change, if repeating the load fixes it.
     pub half_loaded: Option<&'static str>,
     pub greeting: Option<Greeting>,
 }
 
-/// How to find a running server, and see whether it lets us in.
+/// How to find a running server, and test whether it accepts a login.
 pub struct Greeting {
     pub processes: &'static [&'static str],
     pub clients: &'static [&'static str],
@@ -106,9 +106,9 @@ pub trait Daemon {
     fn has(&self, restore: &Restore<'_>, database: &str) -> CommandLine;
     /// Succeeds if the temporary server answers.
     fn ping(&self, socket: &str, port: &str) -> CommandLine;
-    /// The command that starts this machine's server, and the address at which `message` says that none answers.
+    /// The command that starts this machine's server, and the address that the connection error `message` names.
     fn how_to_start<'m>(&self, message: &'m str) -> (Option<String>, Option<&'m str>);
-    /// That command, if the server which `message` misses is the packaged one, and has no data.
+    /// The start command, if the unreachable server in `message` is the packaged one and has no data.
     fn start_if_empty(&self, message: &str) -> Option<String>;
     /// The last arguments of `Usual::start`: what a temporary server takes over from the original of `dump`.
     fn settings(&self, _dump: &Attachment) -> Vec<String> {

@@ -10,7 +10,7 @@
 //! An incomplete dump is never accepted: the stream ends with an error unless the program succeeded, and a
 //! dump that contains an end mark or a checksum must have a valid one.
 //!
-//! Passwords are read in `job`, `backup` decides when dumps are taken, and higher floors execute the actions.
+//! Passwords are read in `job`, `backup` decides when dumps are taken, and higher layers execute the actions.
 
 pub mod caveats;
 pub mod client;

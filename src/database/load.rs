@@ -20,7 +20,7 @@ use crate::manifest::Manifest;
 use crate::restore::{ClusterRequest, Restore, RestoreError, Target, wrong};
 use crate::spec::is_unfinished;
 
-/// The longest name of a database that every server keeps whole.
+/// The longest name of a database that no server truncates.
 const NAME_MAX_BYTES: usize = 63;
 
 /// The actions that load `attachment` into `target`, in order. There is a `manifest` unless the dump was
@@ -50,7 +50,7 @@ pub fn actions(
     Ok(actions?.into_iter().map(|action| target.placed(action)).collect())
 }
 
-/// A question to a server about one database of a dump.
+/// A check of whether a server has one database of a dump.
 pub struct Presence {
     pub database: String,
     /// Whether every server has this database. It then counts as present only if something was made in it.
@@ -59,7 +59,7 @@ pub struct Presence {
     pub action: Action,
 }
 
-/// The questions that show which databases of `attachment` the server has; none for a dump without a server.
+/// The checks that show which databases of `attachment` the server has; none for a dump without a server.
 pub fn presence(attachment: &Attachment, target: &Target) -> Vec<Presence> {
     let engine = attachment.engine();
     let Some((engine, server)) = engine.zip(engines::server(engine)) else { return Vec::new() };

@@ -33,7 +33,7 @@ pub struct Manifest {
     /// Commands that restore the dump using only the database's own tools, one per line.
     pub restore: Vec<String>,
     pub databases: Vec<Database>,
-    /// For a base backup: the places of its cluster.
+    /// For a base backup: the layout of its cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<Layout>,
     /// PostgreSQL only. False in older snapshots, whose row counts may be recorded against the wrong tables.
@@ -48,7 +48,7 @@ pub struct Database {
     /// Maps each query, such as `SELECT count(*) …`, to its result at the time of the dump.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub expect: BTreeMap<String, String>,
-    /// Checksums of what the server had, read apart from the dump but at the same moment.
+    /// Checksums of what the server had, read separately from the dump but at the same moment.
     #[serde(default, skip_serializing_if = "Contents::is_empty")]
     pub contents: Contents,
 }

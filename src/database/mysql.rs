@@ -1,17 +1,17 @@
 //! MySQL and MariaDB with `mysqldump` or `mariadb-dump`: the tables of all databases from one transaction.
 //!
-//! `--single-transaction` reads InnoDB tables from one snapshot, so all databases in a dump are from the same
-//! moment, and writers are not blocked. Tables of other engines (MyISAM, Aria, MEMORY…) have no snapshots:
-//! each is dumped in its state at that time, and a warning names them. If the server keeps a binary log, the
-//! dump starts with the position of its snapshot, which is copied to the record. MySQL tells it only to
-//! accounts with global privileges; others get a dump without it.
+//! `--single-transaction` reads InnoDB tables from one snapshot, so all databases in a dump are from the same moment,
+//! and writers are not blocked. Tables of other engines (MyISAM, Aria, MEMORY…) have no snapshots: each is dumped in
+//! its state at that time, and a warning names them. If the server keeps a binary log, the dump starts with the
+//! position of its snapshot, which is copied to the record. MySQL reveals it only to accounts with global privileges;
+//! others get a dump without it.
 //!
 //! Where the dump program would change values, `exact` reads the rows in its place.
 //!
-//! Each database becomes two files, neither of which mentions the database's name: one for its tables, and
-//! one for its programs (views, routines, triggers and events). Tables can then be loaded beside the tables
-//! they replace; programs cannot be moved, so they are loaded last. Users and grants are in a separate file.
-//! The `mysql` database itself is not dumped, because it is incompatible with other server versions.
+//! Each database becomes two files, neither of which mentions the database's name: one for its tables, and one for its
+//! stored programs (views, routines, triggers and events). Tables can then be loaded beside the tables they replace;
+//! programs cannot be moved, so they are loaded last. Users and grants are in a separate file. The `mysql` database
+//! itself is not dumped, because it is incompatible with other server versions.
 
 mod account;
 mod catalogue;
@@ -73,9 +73,9 @@ const SETTINGS: [&str; 6] = [
     "--default-character-set=utf8mb4",
     "--max-allowed-packet=1G",
 ];
-/// How the options begin that are about the connection, and that the client has too.
+/// Prefixes of the connection options, which the client accepts too.
 const CONNECTING: [&str; 5] = ["--ssl", "--skip-ssl", "--tls", "--compress", "--protocol"];
-/// How the other options begin that do not affect a table's rows.
+/// Prefixes of the other options that do not affect a table's rows.
 const BESIDE_ROWS: [&str; 10] = [
     "--ignore-table=",
     "--no-tablespaces",
@@ -109,7 +109,7 @@ impl Reach<'_> {
         self.version.contains("MariaDB")
     }
 
-    /// Each maker's dump program knows only its own server's generated columns, log and users.
+    /// Each vendor's dump program knows only its own server's generated columns, log and users.
     fn is_mixed(&self) -> bool {
         self.is_mariadb() != self.has_mariadbs_programs
     }

@@ -13,7 +13,7 @@
 //! Templates are dumped last, one at a time, because a template cannot be copied while it is in use. Unless
 //! explicitly named, `template0` is skipped, and so is an unmodified `template1`.
 //!
-//! Nothing is converted to another encoding, because not every byte survives the way there and back.
+//! Nothing is converted to another encoding, because not every byte survives the round trip.
 
 pub mod daemon;
 pub mod driver;
@@ -61,20 +61,20 @@ const NOT_THE_USERS: [&str; 9] = [
     "_aiven",
     "_dodb",
 ];
-/// How often a dump begins anew because tables were emptied just then.
+/// Maximum number of attempts at a dump, which restarts if tables are truncated as it begins.
 const BEGINNINGS_MAX: usize = 8;
 
 #[derive(Debug, Deserialize)]
 struct Cluster {
     version: String,
     system: String,
-    /// That of the database that was asked.
+    /// The encoding of the queried database.
     encoding: String,
     /// The data directory; `None` if the user may not read that setting.
     directory: Option<String>,
     /// The values of `daemon::CLUSTER_FACTS`.
     facts: Vec<Option<String>>,
-    /// Those of `daemon::LOAD_SETTINGS`, as far as the user may read them.
+    /// The values of `daemon::LOAD_SETTINGS`, as far as the user may read them.
     settings: Vec<Option<String>>,
     reads_passwords: bool,
     makes_roles: bool,
@@ -228,8 +228,8 @@ impl Source {
         self.invocation("pg_dump", arguments)
     }
 
-    /// A snapshot does not protect from TRUNCATE. If one has come before `pg_dump` had its locks, the dump would
-    /// have an empty table, so it begins again at a new `moment`.
+    /// A snapshot does not protect from TRUNCATE. If one has come before `pg_dump` had its locks, the dump would have
+    /// an empty table, so it restarts from a new snapshot.
     fn dump_database(&self, moment: &mut Moment, sink: &mut dyn Sink) -> Result<Database, ContributeError> {
         let (name, whose) = (moment.database.clone(), &self.spec.name);
         let file_name = format!("{}.dump", file_name(&name));
@@ -274,7 +274,7 @@ impl Source {
         Ok(database)
     }
 
-    /// Warns that `what` could not be found out about `database`. Its dump is stored, and is not given up for that.
+    /// Warns that `what` could not be recorded for `database`. Its dump is kept regardless.
     fn do_without(
         &self,
         what: &str,
@@ -424,7 +424,7 @@ fn globals_in(bytes: Vec<u8>, encoding: &str) -> [Vec<u8>; 2] {
             [roles, tablespaces].map(String::into_bytes)
         }
         Err(other) => {
-            // Each byte passes as the character with its number.
+            // Decode as Latin-1, so that every byte survives.
             let text: String = other.into_bytes().into_iter().map(char::from).collect();
             let text = text.replacen(&format!("encoding = '{RAW}'"), &format!("encoding = '{encoding}'"), 1);
             let Globals { roles, tablespaces } = Globals::read(&text);

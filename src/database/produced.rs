@@ -1,4 +1,4 @@
-//! Input for a program that is made while the program reads it.
+//! Generates a program's input on demand, while the program reads it.
 
 use std::io::{self, Read};
 

@@ -220,7 +220,7 @@ fn take(
 /// A primary of a cluster that holds keys.
 #[derive(Debug, PartialEq, Eq)]
 struct Shard {
-    /// After its first slot: `shard-5461`.
+    /// Named after its first slot: `shard-5461`.
     name: String,
     slots: String,
     host: String,

@@ -1,4 +1,4 @@
-//! Where a dump is to go, and what the engines share to make the actions that load it.
+//! The target of a load, and the helpers with which all engines build their load actions.
 
 pub mod files;
 
@@ -22,7 +22,7 @@ use crate::manifest::{Database, Manifest};
 
 /// The longest name to which a temporary suffix can be added: servers allow 63 bytes.
 const STAGED_MAX_BYTES: usize = 44;
-/// A smaller dump is loaded before further connections would pay.
+/// Dumps below this size are not worth loading in parallel.
 const SHARED_MIN_BYTES: u64 = 32 << 20;
 
 /// The destination of a restored database. Missing values are taken from the attachment.
@@ -81,7 +81,7 @@ pub fn wrong<T>(what: impl Into<String>) -> Result<T, RestoreError> {
 }
 
 impl Target {
-    /// The container that `attachment` is loaded in: the chosen one, or its own if no other place is named.
+    /// The container that `attachment` is loaded in: the chosen one, or its own if no other address is given.
     pub fn container_for(&self, attachment: &Attachment) -> Option<Inside> {
         let has_client = attachment.engine().is_some_and(Engine::loads_by_client);
         let is_elsewhere = self.host.is_some() || self.socket.is_some() || self.port.is_some();
@@ -263,7 +263,8 @@ impl Restore<'_> {
         self.manifest?.databases.iter().find(|one| one.name == database)
     }
 
-    /// The same, if it has queries. They are about the whole database, so they do not apply to single tables.
+    /// The manifest entry of `database`, if it has queries. They are about the whole database, so they do not apply to
+    /// single tables.
     pub fn expectations(&self, database: &str) -> Option<&Database> {
         self.described_as(database).filter(|one| !one.expect.is_empty() && self.target.tables.is_empty())
     }
@@ -311,10 +312,10 @@ impl Restore<'_> {
     }
 }
 
-/// What is asked of a base backup, apart from its data directory.
+/// The options for restoring a base backup, apart from its data directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterRequest {
-    /// Where the replay of the archived log stops; `None` to restore the backup itself.
+    /// Where the replay of the archived WAL stops; `None` to restore the backup itself.
     pub stop: Option<Stop>,
     /// The id of an earlier snapshot whose base backup the replay starts from instead.
     pub snapshot: Option<String>,

@@ -34,7 +34,7 @@ pub struct Running {
     pub server: Server,
 }
 
-/// The servers that this process may look at, each once.
+/// The servers that this process may inspect, each once.
 pub fn servers() -> Vec<Running> {
     let mut seen = HashSet::new();
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten().map(|entry| entry.path());
@@ -107,7 +107,7 @@ fn listener(process: &Path) -> (Option<PathBuf>, Option<u16>) {
 }
 
 impl Running {
-    /// Finds a user whom the server lets in without a password of ours; returns whether there is one.
+    /// Finds a user that can log in without a configured password; returns whether there is one.
     pub fn find_user(&mut self) -> bool {
         let Some(greeting) = engines::facts(self.engine).greeting else { return false };
         self.answers(&greeting) || {

@@ -21,7 +21,7 @@ pub struct DatabaseSpec {
     pub time_limit: Option<Duration>,
     /// For a base backup: how far back recoveries to a point in time shall reach.
     pub point_in_time: Option<Duration>,
-    /// The addresses of the job's repository and its replicas, which must all get the log.
+    /// The addresses of the job's repository and its replicas, which must all receive the WAL.
     pub stores: Vec<String>,
     pub server: Server,
     /// The databases to dump; if empty, all except the system databases.

@@ -147,7 +147,7 @@ fn is_about_contents(finding: &str) -> bool {
         || is_of_application.iter().any(|mark| finding.contains(mark))
 }
 
-/// Patterns for the files that `snapshot` has torn, and whose place a SQLite dump takes.
+/// Patterns for the files that `snapshot` copied while they were being written, and that a SQLite dump replaces.
 pub fn torn_files(snapshot: &Snapshot) -> Vec<String> {
     let dumps = snapshot.attachments.iter().filter(|dump| dump.fault.is_none());
     // A restore leaves out the logs of a database that it leaves out, so they must not be expected.

@@ -70,13 +70,13 @@ pub struct Action {
     /// The number of rows that this action expects in a loaded database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rows: Option<u64>,
-    /// What the backup read from the server, to hold against a command whose output is `Stdout::Dumped`.
+    /// The checksums that the backup read from the server, to compare with a command whose output is `Stdout::Dumped`.
     #[serde(default, skip_serializing_if = "Contents::is_empty")]
     pub recorded: Contents,
     /// True if known errors of a load and differences from its dump are reported, but do not fail the action.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accepts_errors: bool,
-    /// For a recovery to a point in time: its last transaction, in words.
+    /// For a recovery to a point in time: a description of its last transaction.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reaches: Option<String>,
     /// True if the action can simply be repeated after an interruption. Otherwise, if the check says that it
@@ -113,16 +113,17 @@ pub struct Action {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Overwrite {
-    /// Prints a word for the destination, and then a text that the action changes but ordinary writes do not. It prints
-    /// another word, or nothing, if the action can tell by itself. `None` if nothing can be asked.
+    /// Prints one word that identifies the destination, then a marker that the action changes but ordinary writes do
+    /// not. Prints another word, or nothing, if the action detects a repeat by itself. `None` if there is nothing to
+    /// query.
     pub generation: Option<CommandLine>,
 }
 
-/// What a step of a load does in place of its own check and commands, if the server's answer calls for that.
+/// The check and commands that replace those of a load step if `question` is met.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OtherWay {
-    /// The condition, in words that follow "if".
+    /// A description of the condition, phrased to follow "if".
     pub condition: String,
     pub question: Check,
     pub check: Option<Check>,
@@ -287,7 +288,7 @@ pub struct CommandLine {
     pub argv: Vec<String>,
     #[serde(default, skip_serializing_if = "Stdin::is_nothing")]
     pub stdin: Stdin,
-    /// What happens to a dump on its way from `stdin` to the program.
+    /// The filter applied to a dump between `stdin` and the program.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub through: Option<Through>,
     #[serde(default, skip_serializing_if = "Stdout::is_ignored")]
@@ -339,11 +340,13 @@ pub enum Stdout {
     Dumped(Format),
     /// The data of the loaded database. A further such command runs only while differences remain.
     Loaded(Format),
-    /// Like `Dumped`, but only the sequences: the backup's checksums stand for the rest.
+    /// Like `Dumped`, but only the sequences: the rest is compared with the checksums that the backup recorded.
     Recorded(Format),
-    /// Rows, which several copies of the next command share. The command after that runs only if they have loaded all.
+    /// Rows, distributed over parallel instances of the next command. The command after that runs only if all rows were
+    /// loaded.
     SharedRows,
-    /// Queries, which several copies of the next command share. If their answers match the dump, the action is done.
+    /// Queries, distributed over parallel instances of the next command. If their results match the dump, the action is
+    /// done.
     SharedQueries,
     /// The accounts that the chosen databases need, for the `through` of a later command.
     Accounts,
@@ -366,7 +369,7 @@ impl Stdin {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Check {
-    /// Done if the command ends with status 0.
+    /// Done if the command exits with status 0.
     Succeeds(CommandLine),
     /// Done if the command exits with 0 and prints exactly this text, ignoring surrounding whitespace.
     Prints { command: CommandLine, text: String },
@@ -407,7 +410,7 @@ impl CommandLine {
             || finished.cut.is_none() && matches!(finished.ending, Ending::Exited(status) if is_other(status))
     }
 
-    /// The command on this machine that runs this one in its container, if it has one.
+    /// Wraps the command in `docker exec` or `podman exec`; `None` if it has no container.
     pub fn outside(&self) -> Option<Self> {
         let mut argv = self.container.as_ref()?.words_of_load(self.env.keys().cloned());
         if !self.stdout.is_ignored() {
@@ -513,7 +516,7 @@ fn quote(word: &str) -> String {
     if quote::script(&bare) == bare {
         word.to_owned()
     } else if word.chars().all(|c| is_harmless(c) || c == '\n') {
-        // A script is easier to read in its lines.
+        // Keep the line breaks of a script, for readability.
         quote::script(word)
     } else {
         quote::printed(word)

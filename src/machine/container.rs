@@ -1,4 +1,4 @@
-//! Asks Docker and podman about their containers, through their own programs.
+//! Queries Docker and podman about their containers, through their command-line clients.
 //!
 //! Using the programs keeps contexts, rootless setups and `DOCKER_HOST` working as the user has them.
 
@@ -76,11 +76,11 @@ impl Runtime {
             let ids: Vec<&str> = ids.split_whitespace().collect();
             if ids.is_empty() { Ok(Some(Vec::new())) } else { self.inspect(&ids) }
         };
-        // One may be removed between the two questions.
+        // Retry once: a container may be removed between `ps` and `inspect`.
         list().or_else(|_: String| list())
     }
 
-    /// Whether podman answers, perhaps behind Docker's client.
+    /// Whether the engine is podman, possibly behind Docker's client.
     pub fn is_podman(self) -> bool {
         self == Runtime::Podman
             || self.ask(&["version"]).is_ok_and(|text| text.unwrap_or_default().contains("Podman"))
@@ -105,7 +105,7 @@ impl Runtime {
         self.volumes(&Vec::from_iter(names.split_whitespace()))
     }
 
-    /// `None` for one of the runtime's own, and for one that is gone.
+    /// `None` for a built-in network, and for one that no longer exists.
     fn network(self, name: &str) -> Option<ContainerNetwork> {
         parse_networks(&self.ask(&["network", "inspect", "--", name]).ok()??)?.pop()
     }
@@ -142,7 +142,7 @@ impl Runtime {
     }
 }
 
-/// The first answer of a runtime, or the reasons of all that are installed.
+/// Returns the first runtime that has a result, or else the errors of all installed runtimes.
 fn first<T>(
     what: &str,
     ask: impl Fn(Runtime) -> Result<Option<T>, String>,
@@ -182,7 +182,7 @@ impl Container {
             .max_by_key(|mount| mount.target.len())
     }
 
-    /// Where this machine has the container's file `inside`; `None` if no volume or bind mount holds it.
+    /// The host path of the container's file `inside`; `None` if no volume or bind mount holds it.
     pub fn path_outside(&self, inside: &Path) -> Option<PathBuf> {
         let mount = self.mount_of(inside)?;
         let rest = inside.strip_prefix(&mount.target).ok()?;

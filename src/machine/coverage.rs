@@ -1,7 +1,7 @@
-//! Compares the file systems that a machine says it has with what a backup has taken.
+//! Determines which of a machine's file systems a backup covers.
 //!
-//! The answer comes from the captured state and the `Scope` alone. Both are in a snapshot, so a
-//! rebuild gets the same one as the backup, also for the snapshots of earlier releases.
+//! The answer comes from the captured state and the `Scope` alone. Both are in a snapshot, so a rebuild gets the same
+//! result as the backup, also for the snapshots of earlier releases.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -12,19 +12,19 @@ use crate::model::storage::Storage;
 use crate::model::storage::content::Content;
 use crate::model::storage::mounts::{Keeping, Mount};
 
-/// What a backup was asked to take.
+/// The sources and exclusion rules of a backup.
 #[derive(Clone, Debug, Default)]
 pub struct Scope {
     pub sources: Vec<PathBuf>,
     pub rules: Rules,
-    /// File systems that the backup has passed, and in which it has found nothing to save.
+    /// Mount points that the backup did not cross, and that had nothing to save.
     pub spared: Vec<String>,
 }
 
 /// The detail of the system's attachment with `Scope::spared`, one on each line.
 pub const SPARED: &str = "spared";
 
-/// Where the subvolumes of btrfs appear that are not mounted by themselves. Read-only ones are snapshots.
+/// The paths of btrfs subvolumes that are not mounted separately. Read-only ones are snapshots.
 pub fn nested(storage: &Storage) -> Vec<String> {
     let mut points = Vec::new();
     for mount in &storage.mounts {
@@ -67,15 +67,15 @@ pub fn has_only_stores(directory: &Path, stores: &[PathBuf]) -> bool {
             && directory.read_dir().is_ok_and(|mut entries| entries.all(|entry| entry.is_ok_and(is_spare)))
 }
 
-/// What became of the files of a file system; the better fate is the lower.
+/// Whether the files of a file system were saved, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fate {
     Saved,
-    /// A pattern names it.
+    /// An exclude pattern matches it.
     Excluded,
-    /// It is no source, and the backup has stayed on the file systems of those.
+    /// It is not a source, and the backup did not cross into it.
     Passed,
-    /// fstab has it, and its device is there.
+    /// It is in fstab and its device exists, but it is not mounted.
     Unmounted,
 }
 
@@ -85,7 +85,7 @@ impl Scope {
         self.sources.iter().any(|source| source == Path::new("/"))
     }
 
-    /// The fate of each local file system, by its mount point.
+    /// The coverage of each local file system, by its mount point.
     pub fn fates(&self, storage: &Storage) -> BTreeMap<String, Fate> {
         let mut fates = BTreeMap::new();
         for entry in
@@ -118,8 +118,9 @@ impl Scope {
         nested.chain(fates.into_iter().map(|(point, fate)| (point.to_owned(), fate))).collect()
     }
 
-    /// What no mount shows and no pattern names: subvolumes of btrfs, as paths from the top of their file systems, and
-    /// `/UUID=…` for a file system of which only directories are mounted, or over which another one is.
+    /// Data that is neither visible through a mount nor excluded: subvolumes of btrfs, as paths from the top of their
+    /// file systems, and `/UUID=…` for a file system of which only directories are mounted, or that another mount
+    /// covers.
     pub fn hidden(&self, storage: &Storage) -> Vec<String> {
         let mut paths = Vec::new();
         // A container is given directories of disks that are not its own.
@@ -138,7 +139,7 @@ impl Scope {
             {
                 paths.extend(fs.uuid.iter().map(|uuid| format!("/UUID={uuid}")));
             }
-            // One above a mounted one only holds that.
+            // The parent of a mounted subvolume is only a container for it.
             let is_shown = |path: &String| {
                 mounts().any(|mount| {
                     Path::new(path).starts_with(&mount.fs_root) || Path::new(&mount.fs_root).starts_with(path)
@@ -154,7 +155,7 @@ impl Scope {
         paths
     }
 
-    /// That of a file system which is mounted at `point`.
+    /// The coverage of a file system that is mounted at `point`.
     pub fn fate(&self, point: &Path) -> Fate {
         let source = self.sources.iter().filter(|source| point.starts_with(source)).max();
         if source.is_some_and(|source| source == point) {

@@ -125,7 +125,7 @@ impl SystemState {
         Ok(value)
     }
 
-    /// Parses a document. `whence` names its source in error messages.
+    /// Parses a document. `origin` names its source in error messages.
     pub fn from_json(bytes: &[u8], origin: &str) -> Result<Self, ModelError> {
         let origin = || origin.to_owned();
         if bytes.len() as u64 > limits::SYSTEM_STATE_MAX_BYTES {

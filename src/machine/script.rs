@@ -1,6 +1,6 @@
 //! Shell scripts that are kept in files, where they are linted.
 
-/// The script in a file beside the caller, from the end of its first line, which is for shellcheck.
+/// Includes a script from a file beside the caller, without its first line, which is for shellcheck.
 #[macro_export]
 macro_rules! script {
     ($file:literal) => {
@@ -8,7 +8,7 @@ macro_rules! script {
     };
 }
 
-/// It begins and ends with a line feed, so that scripts can be joined.
+/// Strips the first line. The result begins and ends with a line feed, so that scripts can be joined.
 pub const fn body(file: &str) -> &str {
     let mut end = 0;
     while file.as_bytes()[end] != b'\n' {

@@ -1,4 +1,4 @@
-//! Runs a new drill: selects snapshots, rehearses restoring them and stores the signed result.
+//! Runs a new drill: selects snapshots, test-restores them and stores the signed result.
 
 pub mod boot;
 pub mod fleet;
@@ -69,15 +69,14 @@ pub struct Request {
     pub owner: Option<String>,
 }
 
-/// A recovery to rehearse.
+/// A snapshot or plan to drill.
 enum Subject {
     Snapshot(Box<Snapshot>),
     Plan(Box<PlanFile>, String),
 }
 
-/// Runs the drill. Notifications and `lifeboat status` treat each job separately.
 impl Request {
-    /// True if nothing narrows the drill down.
+    /// True if the drill is not limited to certain names or to the fleet.
     fn is_of_all(&self) -> bool {
         self.names.is_empty() && !self.fleet
     }
@@ -147,8 +146,8 @@ fn drill(
     Ok(drill)
 }
 
-/// The names of the subjects that another machine has backed up. The host's name alone does not tell, because
-/// a backup can be given any.
+/// The names of the subjects that another machine has backed up. The host name alone is not enough, because a backup
+/// can specify any name.
 fn of_other_machines(subjects: &[Subject], repository: &Repository, context: &Context) -> Vec<String> {
     let (own, names) = (repository.machine_id(), [process::host_name(), choosing::host(context)]);
     let name = |subject: &Subject| {
@@ -226,7 +225,7 @@ fn subjects(
         );
         missing.push((one.host.clone(), lost));
     }
-    // A job's name does not select the hosts on which it rests.
+    // A job's name does not select hosts on which the job is paused or retired.
     let is_meant = |name: &str, one: &Snapshot| {
         is_selected(name, one) && !(one.job.as_deref() == Some(name) && others.rests(one))
     };
@@ -311,8 +310,8 @@ fn reduced(
         .remembering_snapshots())
 }
 
-/// Rehearses every subject. Returns the repository to store the evidence in, the results, and whether all
-/// child processes have exited.
+/// Drills every subject. Returns the repository to store the evidence in, the results, and whether all child processes
+/// have exited.
 fn rehearse(
     request: &Request,
     context: &Context,
@@ -361,7 +360,7 @@ fn rehearse(
     Ok((repository, rehearsals, has_ended))
 }
 
-/// Sets the limits of `rehearsal`: the options, or else the objectives of the job on its own host.
+/// Sets the RPO and RTO limits from the options, or else the objectives of the job on its own host.
 fn set_objectives(
     rehearsal: &mut Rehearsal,
     request: &Request,
@@ -370,7 +369,7 @@ fn set_objectives(
 ) {
     let wanted = match others.objectives(rehearsal) {
         Some((wanted, rests)) => {
-            // A host of an earlier release has stated nothing, but may have published its configuration.
+            // A host running an earlier release has sent no host report, but may have published its configuration.
             let published =
                 || published::rpo(repository, &rehearsal.snapshots.first()?.host, rehearsal.job.as_deref()?);
             Objectives { rpo: wanted.rpo.or_else(published).filter(|_| !rests && !request.random), ..wanted }

@@ -26,10 +26,10 @@ use crate::notify::{self, Activity};
 
 const FINDINGS_LISTED_MAX: usize = 20;
 
-/// Shows the record that was kept in this file, before the advice that follows from it.
+/// Displays the record stored in the given file, before the advice that follows from it.
 pub type Show = fn(&Drill, &Path, &Context) -> CommandResult;
 
-/// Records one rehearsal of the drill `id`, and raises its event.
+/// Records one job's result of the drill `id`, and raises its event.
 pub fn record_and_notify(one: &Rehearsal, id: &str, of_repository: &Activity, context: &Context) {
     let own = choosing::host(context);
     // A job without a backup has its host only in its name.
@@ -43,7 +43,7 @@ pub fn record_and_notify(one: &Rehearsal, id: &str, of_repository: &Activity, co
     activity.figures.recovery_seconds =
         (!one.is_sample && !one.snapshots.is_empty()).then_some(one.rto_seconds);
     let is_rescue = activity.kind == "restore";
-    // What a whole drill has found may lie outside the sample, so only another whole one can show that it is gone.
+    // A failure found by a full drill may lie outside the sample, so only another full drill can clear it.
     let is_open = |last: &Attempt| {
         matches!(last.outcome, EventOutcome::Partial | EventOutcome::Damage) && !last.figures.is_sample
     };
@@ -57,7 +57,7 @@ pub fn record_and_notify(one: &Rehearsal, id: &str, of_repository: &Activity, co
     }
     activity.figures.is_sample = one.is_sample && !is_failure_open;
     let (outcome, recorded) = match one.verdict() {
-        // Nobody can make a real recovery quicker afterwards, or its data younger. The report has the figures.
+        // A missed objective in a real recovery is not actionable afterwards. The report has the figures.
         Verdict::ObjectiveMissed if is_rescue => (EventOutcome::Ok, EventOutcome::Ok),
         Verdict::Passed => (EventOutcome::Ok, EventOutcome::Ok),
         // The data was restored, so record a success; the recorded metrics still show the time taken.
@@ -73,7 +73,7 @@ pub fn record_and_notify(one: &Rehearsal, id: &str, of_repository: &Activity, co
     let has_failed = has_failed_to_boot(one);
     let is_of_boot = one.boot.is_some() || has_failed && !is_rescue;
     if is_of_boot {
-        // A record of its own, which later drills of files alone leave as it is.
+        // Use a separate record, so that later file-only drills do not overwrite it.
         let (outcome, status) = if has_failed { (recorded, status) } else { (EventOutcome::Ok, 0) };
         notify::note(context, &Activity { kind: BOOT, ..activity.clone() }, outcome, status, &text);
     }

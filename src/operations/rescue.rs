@@ -55,7 +55,7 @@ pub struct Request {
     pub restart: bool,
 }
 
-/// Makes this machine take the place of the one that has made the snapshot; returns whether that is complete.
+/// Makes this machine take over the identity of the snapshot's host; returns whether that is complete.
 pub type TakeOver = fn(&Snapshot, &Context) -> Result<bool, Failure>;
 
 pub fn run(request: &Request, context: &Context, show: Show, take_over: Option<TakeOver>) -> CommandResult {
@@ -91,7 +91,8 @@ pub fn run(request: &Request, context: &Context, show: Show, take_over: Option<T
     }
 }
 
-/// Takes the rescued host's place, unless data are missing: the next backup would lack them too, and become the newest.
+/// Takes over from the rescued host, unless data are missing: the next backup would lack them too, and become the
+/// newest.
 fn succeed(
     (drill, snapshots): (&Drill, &[Snapshot]),
     step: TakeOver,
@@ -148,7 +149,7 @@ fn rescue(
     if takes_over && !asked.snapshot_list.snapshots.iter().any(is_host) {
         return Err(Failure::usage("--take-over needs the name of a host, not that of a job"));
     }
-    // A machine with backups of its own takes nobody's place.
+    // A machine with its own backups is not a replacement for another host.
     let has_backups =
         Records::open(&state_dir).list().iter().any(|one| one.kind == "backup" && one.done.is_some());
     let is_new = begun.is_none();

@@ -1,8 +1,8 @@
-//! The one web server, behind the metrics, `browse` and the links by which people answer.
+//! The shared web server for metrics, `browse` and answer links.
 //!
-//! No client can hold up another. Each connection has a task and a deadline of its own, and when there are
-//! too many, the oldest gives way: turning away the newest would hand the server to whoever came first and
-//! says nothing. Exempt is a connection that is held for a known client.
+//! No client can block another. Each connection has its own task and deadline. If there are too many, the oldest is
+//! evicted: rejecting the newest would let idle clients occupy the server. Connections that are held for a known client
+//! are never evicted.
 //!
 //! It speaks plain HTTP; for TLS or a password, put a proxy in front of it.
 
@@ -44,7 +44,8 @@ pub fn serve<F: Future<Output = Answer> + Send + 'static>(
     serve_until(listener, interrupt, || false, move |request, _| answer(request))
 }
 
-/// Like [`serve`], with bodies of any kind. Once it `is_done`, it lets the connections that were held finish.
+/// Like [`serve`], with bodies of any kind. Once `is_done` returns true, it waits for held and released connections to
+/// finish, then returns.
 pub fn serve_until<F, B>(
     listener: std::net::TcpListener,
     interrupt: &Interrupt,
@@ -112,7 +113,7 @@ async fn exchange<F, B>(
     {}
 }
 
-/// In the order in which connections give way.
+/// Ordered by eviction priority: the smallest is evicted first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     Unknown(Instant),
@@ -128,7 +129,7 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// While it is held, a connection has no deadline and does not give way. The caller limits their number.
+    /// While it is held, a connection has no deadline and is never evicted. The caller limits their number.
     pub fn hold(&self) -> Hold {
         *lock(&self.stage) = Stage::Held;
         Hold(self.clone())

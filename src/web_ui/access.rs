@@ -1,4 +1,4 @@
-//! Decides who may see the site: whoever has opened the link, under one of our names, before it expires.
+//! Decides who may see the site: anyone who has opened the link, using an allowed host name, until it expires.
 //!
 //! The link is `/MOUNT/?token=TOKEN`, and both are random. Browsers send a host's cookies to all its ports, so
 //! the cookie is limited to MOUNT, which another program on the machine cannot guess.
@@ -63,7 +63,7 @@ impl PublicUrl {
 pub(super) enum Admission<'a> {
     /// With the name of the page.
     Admitted(&'a str),
-    /// The link itself, with the cookie that replaces it.
+    /// The request carries the link's token; holds the cookie that replaces the token.
     Welcome(String),
     /// `Host` or `Origin` names another site.
     Foreign,
@@ -93,7 +93,7 @@ impl Access {
         Some(self.began.0.plus(self.lifetime?))
     }
 
-    /// One clock can be set back, and the other stands still while the machine sleeps.
+    /// Checks both clocks: the wall clock can be set back, and the monotonic clock stops during suspend.
     pub(super) fn has_expired(&self) -> bool {
         self.expires().is_some_and(|end| SystemClock.now() >= end)
             || self.lifetime.is_some_and(|lifetime| self.began.1.elapsed() >= lifetime)
@@ -120,7 +120,7 @@ impl Access {
             return Admission::Unknown;
         }
         if is_equal(Query::parse(request.uri.query().unwrap_or_default()).bytes("token"), &self.token) {
-            // Without `Path`, it holds for the link's directory. `Strict` would fail for a link in a web mail.
+            // Without `Path`, the cookie applies to the link's directory. `Strict` would fail for a link in a web mail.
             let secure = if self.url.origin.starts_with("https:") { "; Secure" } else { "" };
             return Admission::Welcome(format!(
                 "{COOKIE_START}{}; HttpOnly; SameSite=Lax{secure}",

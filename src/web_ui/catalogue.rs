@@ -1,8 +1,8 @@
 //! The snapshots that the site shows. This is the one place that confines a share.
 //!
-//! In a share, the root of each snapshot is replaced with the tree of the shared folder. No tree refers to the
-//! one above it, so no path, link, search or comparison can reach anything else. The way to the folder follows
-//! no link: its owner could have put one in its place.
+//! In a share, the root of each snapshot is replaced with the tree of the shared folder. No tree refers to the one
+//! above it, so no path, link, search or comparison can reach anything else. The folder is looked up without following
+//! symlinks, because its owner could have replaced it with one.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::os::unix::ffi::OsStrExt as _;
@@ -34,7 +34,7 @@ pub(super) struct Shown {
     /// For `browse`. Pages take only its id and its time.
     pub snapshot: Snapshot,
     pub host: String,
-    /// Its job or its sources; in a share, only whether it has all of that.
+    /// Its job or its sources; in a share, only whether it covers the whole shared folder.
     pub label: String,
     pub sources: Vec<SnapPath>,
     /// Sources and disks that the backup could not reach, and dumps that it could not complete.
@@ -43,7 +43,7 @@ pub(super) struct Shown {
     pub fault: Option<String>,
     /// True if the backup could not read everything; never in a share, where that may have been elsewhere.
     pub is_partial: bool,
-    /// True if the backup found contents destroyed; never in a share either.
+    /// True if the backup detected a mass change; never set in a share.
     pub is_marked: bool,
     pub series: String,
 }
@@ -118,7 +118,7 @@ pub struct Catalogue {
 }
 
 impl Catalogue {
-    /// Takes from `earlier` what it has already looked up.
+    /// Reuses the lookups already made in `earlier`.
     pub(super) fn read(
         reading: &Reading<'_>,
         list: &SnapshotList,
@@ -160,7 +160,7 @@ impl Catalogue {
         Ok(Self { shown, damage, closed })
     }
 
-    /// The hosts, with machines of the same name told apart.
+    /// The hosts, with cloned hosts listed separately.
     pub fn machines(&self) -> BTreeSet<String> {
         self.shown.iter().map(|one| host_of(&one.snapshot)).collect()
     }
@@ -173,7 +173,7 @@ impl Catalogue {
         self.shown.iter().filter(move |one| one.host == host)
     }
 
-    /// The snapshots that say something about `path` of `shown`: those of its job, and others that saved it.
+    /// The snapshots relevant to `path` of `shown`: those of its job, and others that saved it.
     pub(super) fn line<'a>(&'a self, shown: &'a Shown, path: &SnapPath) -> Vec<&'a Shown> {
         self.of_host(&shown.host).filter(|one| one.series == shown.series || one.covers(path)).collect()
     }

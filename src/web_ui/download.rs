@@ -20,7 +20,7 @@ use crate::visit::{NO_CONTENTS, Occupant, Page, Refusal, Spot, Visit};
 
 /// Well above the rows of a page.
 const CHOSEN_MAX: usize = 1000;
-/// Leaves room for what we add, and for the suffix that a browser gives a file while it arrives.
+/// Leaves room for what we add, and for the suffix that a browser adds to a partial download.
 const NAME_MAX_BYTES: usize = 210;
 
 pub struct Download {

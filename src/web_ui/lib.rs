@@ -1,8 +1,8 @@
 //! The site of `lifeboat browse`, on which people find and download files. It changes nothing.
 //! The modules of this crate are no interface: any release may change them.
 //!
-//! `access` admits a request, `server` gives it a thread and a time limit, and `pages` or `download` answer it
-//! with what `browse` reads. They get snapshots only from the `catalogue`, which is where a share is confined.
+//! `access` authorises a request, `server` gives it a thread and a time limit, and `pages` or `download` answer it with
+//! what `browse` reads. They get snapshots only from the `catalogue`, which is where a share is confined.
 
 pub mod access;
 pub mod catalogue;

@@ -1,4 +1,4 @@
-//! Serves the site: gives each admitted request a thread and a time limit.
+//! Serves the site: gives each authorised request a thread and a time limit.
 //!
 //! Requests that may walk many trees have threads of their own, so they never hold up a folder. A download
 //! gives its thread's permit back once it streams, and counts among the `transfer`s instead.
@@ -34,7 +34,7 @@ use crate::visit::{BUSY, Refusal};
 const QUICK_THREADS: usize = 8;
 const SLOW_THREADS: usize = 4;
 const QUEUE_LIMIT: Duration = Duration::from_secs(20);
-/// Below the minute that proxies wait.
+/// Below the usual proxy timeout of one minute.
 const PAGE_LIMIT: Duration = Duration::from_secs(45);
 /// For counting growth, and for the beginning of a download.
 const LONG_LIMIT: Duration = Duration::from_secs(900);
@@ -141,7 +141,7 @@ impl Server {
     }
 }
 
-/// For the log. Only a proxy on this machine makes the second address worth believing.
+/// The client's address, for the log. The forwarded address is trustworthy only behind a local proxy.
 fn client_of(request: &Parts, connection: &Connection) -> String {
     let list = request.headers.get("x-forwarded-for").and_then(|list| list.to_str().ok());
     match list.and_then(|list| list.rsplit(',').next()?.trim().parse::<std::net::IpAddr>().ok()) {

@@ -1,4 +1,4 @@
-//! What outlasts a request: the repository, the snapshots as they were last seen, and what was counted.
+//! State shared between requests: the repository, the last snapshot listing, and cached sizes.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -31,13 +31,13 @@ use monitoring::health::picture::Health;
 use crate::access::Access;
 use crate::catalogue::{Catalogue, Share};
 
-/// The shortest time between two looks for new snapshots, except for pages that list those of a local store.
+/// The minimum interval between checks for new snapshots, except for pages that list those of a local store.
 const LOOK_PAUSE: Duration = Duration::from_secs(3);
 /// How long a page waits for the store's snapshots or for the status, before it shows what was last known.
 const LOOK_PATIENCE: Duration = Duration::from_secs(3);
 /// How long a page waits for the sizes of its folders.
 const SIZES_PATIENCE: Duration = Duration::from_millis(80);
-/// Directories in all remembered counts of growth.
+/// Maximum directories in the growth cache, over all entries.
 const GROWTH_ROWS_MAX: u64 = 50_000;
 
 pub struct SiteOptions {
@@ -46,7 +46,7 @@ pub struct SiteOptions {
     pub command_options: String,
     /// Takes one line about a download.
     pub log: Box<dyn Fn(&str) + Send + Sync>,
-    /// Judges the hosts, if that is possible. It is not called in a share.
+    /// Evaluates the hosts' health, if that is possible. It is not called in a share.
     pub status: Box<dyn Fn() -> Option<Health> + Send + Sync>,
 }
 
@@ -100,7 +100,7 @@ impl Site {
         Ok(Arc::new(site))
     }
 
-    /// Reads the snapshots of `host`, and of the host that has made `snapshot`, if they are closed.
+    /// Reads the snapshots of `host`, and of the host that has made `snapshot`, unless they are already loaded.
     pub(super) fn enter(&self, host: &str, snapshot: Option<SnapshotId>) -> Result<(), Unread> {
         let catalogue = self.catalogue();
         let has_made = |name: &String| snapshot.is_some_and(|id| belongs(&host_for_key(name), &id));
@@ -123,7 +123,7 @@ impl Site {
         self.has_met_damage.load(Ordering::Relaxed)
     }
 
-    /// True if the last look for new snapshots has failed.
+    /// True if the last check for new snapshots has failed.
     pub(super) fn is_stale(&self) -> bool {
         self.is_stale.load(Ordering::Relaxed)
     }
@@ -133,7 +133,7 @@ impl Site {
         self.options.share.as_ref().map_or_else(|| path.clone(), |share| share.path.join(path))
     }
 
-    /// Tells whoever runs the site.
+    /// Warns the operator of the site.
     pub(super) fn report(&self, kind: ErrorKind, why: &str) {
         self.has_met_damage.fetch_or(kind == ErrorKind::Damage, Ordering::Relaxed);
         self.source.repository().listener().warn(why);
@@ -198,7 +198,8 @@ impl Site {
         lock(&self.health).clone()
     }
 
-    /// Counts the folders among `entries`. What takes long goes on until another page needs a count.
+    /// Computes the sizes of the folders in `entries`. A slow count continues in the background until another page
+    /// starts one.
     pub(super) fn count_sizes(self: &Arc<Self>, entries: &[Entry]) {
         let unknown: Vec<Entry> =
             entries.iter().filter(|one| self.sizes.known(one).is_none()).cloned().collect();

@@ -1,7 +1,7 @@
 //! Carries a download from the thread that reads it to its connection, and limits how many run at once.
 //!
-//! The newest piece is held back until the next one or the end is certain, and a body without the mark of its
-//! end is an error. So whatever stops the reader, the client gets fewer bytes than announced, or no last chunk.
+//! The newest piece is held back until the next one or the end is certain, and a body without an end marker is an
+//! error. So whatever stops the reader, the client gets fewer bytes than announced, or no last chunk.
 
 use std::io;
 use std::pin::Pin;
@@ -17,12 +17,12 @@ use hyper::body::{Body, Bytes, Frame};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 const DOWNLOADS_MAX: u64 = 16;
-/// The memory that is reckoned for one download.
+/// The memory budgeted for one download.
 const DOWNLOAD_BYTES: u64 = 96 << 20;
 const PIECES_AHEAD: usize = 4;
-/// A download whose client takes nothing for this long is broken off.
+/// A download is aborted if its client reads nothing for this long.
 const STALL_MAX: Duration = Duration::from_secs(600);
-/// After this long, it gives way to a new one if there is no other room.
+/// A download stalled for this long is evicted if a new one needs its slot.
 const STALL_TOLERATED: Duration = Duration::from_secs(10);
 const CHECK_EVERY: Duration = Duration::from_millis(200);
 
@@ -39,7 +39,7 @@ struct Flow {
 pub struct Transfers(Mutex<Vec<Weak<Flow>>>);
 
 impl Transfers {
-    /// `None` if there is no room.
+    /// `None` if no slot is free.
     pub fn begin(&self) -> Option<(Transfer, Streamed)> {
         let mut flows = lock(&self.0);
         flows.retain(|flow| flow.upgrade().is_some_and(|flow| !flow.must_yield.load(Ordering::Relaxed)));
@@ -60,7 +60,7 @@ impl Transfers {
     }
 }
 
-/// The reader's end. Dropping it breaks the download off.
+/// The reader's end. Dropping it aborts the download.
 pub struct Transfer {
     /// `None` marks the end.
     send: UnboundedSender<Option<Bytes>>,
@@ -79,7 +79,7 @@ impl Transfer {
 
     /// Waits until the connection has taken everything.
     pub fn finish(&mut self) -> io::Result<()> {
-        // The connection needs no mark once it has the announced length.
+        // The connection needs no end marker once it has the announced length.
         let _ = self.send.send(None);
         loop {
             if let Err(error) = self.wait_for_room() {

@@ -1,4 +1,4 @@
-//! One admitted request: what it may read, which snapshot and path it means, and why it may fail.
+//! One authorised request: what it may read, which snapshot and path it means, and why it may fail.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -70,13 +70,13 @@ impl<'a> Spot<'a> {
         Self { shown, path: self.path.clone() }
     }
 
-    /// The address of `page` for this spot, for an attribute.
+    /// The address of `page` for this location, escaped for an HTML attribute.
     pub fn href(&self, page: &str) -> String {
         format!("{page}?s={}&amp;path={}", self.shown.snapshot.id, hex::percent_encode(&self.path.to_bytes()))
     }
 }
 
-/// What is at a spot.
+/// What a path in a snapshot resolves to.
 pub enum Occupant {
     Folder { tree: ChunkList, fault: Option<String> },
     Other(Box<Entry>),
@@ -88,7 +88,7 @@ pub struct Visit<'a> {
     pub catalogue: &'a Catalogue,
     pub reading: Reading<'a>,
     pub query: &'a Query,
-    /// Damage that the page has read past.
+    /// Damage that was skipped while rendering the page.
     pub damage: RefCell<Option<String>>,
 }
 

@@ -93,7 +93,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let (address, interrupt) = (listener.local_addr().map_err(failed)?, context.interrupt()?);
     let repository = opening::repository(context, None, Role::Restorer)?;
     repository.keyring().need(Role::Maintainer, "listing files")?;
-    // The configuration belongs to this thread, so the site asks it for the status. `None` ends the questions.
+    // Only this thread can read the configuration, so the site requests the status over a channel. `None` ends the
+    // loop.
     let (ask, asked) = unbounded::<Option<Sender<Health>>>();
     let (output, end) = (context.output, ask.clone());
     let options = SiteOptions {
@@ -134,8 +135,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     Ok(Outcome::Done)
 }
 
-/// The options that were typed to choose and open the repository, for a shell in any directory. A share tells none
-/// of these places, and no page shows a `--passphrase-command`, which may contain the passphrase.
+/// The command-line options that select and open the repository, with absolute paths. A shared folder reveals none of
+/// these paths, and no page shows `--passphrase-command`, which may contain the passphrase.
 fn command_options(args: &Args, context: &Context) -> Result<String, Failure> {
     let (typed, choice) = (&context.global, context.repository(None)?);
     let mut shown = GlobalArgs { as_of: typed.as_of, ..GlobalArgs::default() };
@@ -193,13 +194,13 @@ fn announce(
     context.output.text(&format!("{link}\n"))
 }
 
-/// What `status --refresh` would say of this repository alone.
+/// The result of `status --refresh`, restricted to this repository.
 fn status(context: &Context, repository: &Repository) -> Result<Health, Failure> {
     let title = context.repository(None)?.title();
     let (seen, _) = health::look(&repository.with_newest_keys()?, &title)?;
     let mut knowledge = health::knowledge(context, false)?;
     knowledge.seen = vec![seen];
-    // Of backups that were typed here, the repository knows better for which host they were.
+    // Drop the local records of ad hoc backups: the repository is more reliable about which host they belong to.
     let configured = &context.settings()?.job;
     knowledge.jobs.retain(|job| job.repository == title && configured.contains_key(&job.name));
     knowledge.policies.retain(|policy| policy.repository == title);

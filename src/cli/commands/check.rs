@@ -133,7 +133,7 @@ const LISTS_MAX: usize = 8;
 
 /// The value of `--accept` that withdraws everything accepted.
 const NONE: &str = "none";
-/// The value of `--accept` that resets the count of mended objects.
+/// The value of `--accept` that resets the count of repaired objects.
 const MENDED: &str = "mended";
 
 /// The report, and the comparison of the replicas.
@@ -153,13 +153,13 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let looked = look(args, context, &mut activity);
     let result = announce(args, context, &activity, looked);
     if matches!(result, Ok(Outcome::Done)) {
-        // A check that parity has saved succeeds, so the failing disk needs an alarm of its own.
+        // A check succeeds if parity repaired all damage, so the failing disk needs an alarm of its own.
         alarms::raise(context, Kind::DiskFailing);
     }
     result
 }
 
-/// Checks the repository for `repair`: all but the packs, and after a repair those known to be damaged.
+/// Checks the repository for `repair`. Reads no packs, except, after a repair, those known to be damaged.
 pub fn survey(context: &Context, repository: &Repository, is_plan: bool) -> Result<CheckReport, Failure> {
     let read_data = if is_plan { ReadData::None } else { ReadData::Damaged };
     let options = CheckOptions { read_data, reads_evidence: true, is_dry_run: is_plan, ..Default::default() };
@@ -173,7 +173,7 @@ pub fn survey(context: &Context, repository: &Repository, is_plan: bool) -> Resu
     Ok(report)
 }
 
-/// Records the check that ends a repair like any other, so that `status` and open alarms follow it.
+/// Records the final check of a repair like any other check, so that `status` and open alarms are updated.
 pub fn record(context: &Context, report: &CheckReport, remedy: &Remedy) -> CommandResult {
     let mut activity = Activity::of_repository("check", &context.repository(None)?);
     describe(&mut activity, report, ReadData::None, remedy);
@@ -247,7 +247,7 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     if !args.accept.is_empty() {
         repository.keyring().need_newest()?;
     }
-    // A disk that is carried away has no other copy to fall back on.
+    // A rotated disk that is taken off site has no other copy to fall back on.
     options.reads_all_disks |=
         rotation::turns(context, &context.repository(None)?).iter().any(Turns::matters);
     let indexed = repository.load_index()?;
@@ -264,7 +264,7 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     } else {
         None
     };
-    // The check has read the replicas as one, so it has not shown that a disk which was away lacks nothing.
+    // The check read the replicas as one store, so it does not prove that a reconnected disk is complete.
     let is_behind = context.global.as_of.is_none()
         && report.failure() != Some(ErrorKind::Damage)
         && !catch_up::fill_mirrors(client, context.interrupt_flag());
@@ -383,7 +383,7 @@ fn remember(
         remember_damage(context, indexed, &report.known);
     }
     let choice = context.repository(None)?;
-    // If this fails, `status` goes by what it has seen before, and says when that was.
+    // If this fails, `status` uses its earlier data and shows their age.
     let _ = logs::learn(context, (repository, &choice.title()), None);
     let _ = wear::note(context, &choice.title(), &choice.url, report.known.mended.clone());
     let is_damaged = report.failure() == Some(ErrorKind::Damage);

@@ -101,7 +101,7 @@ struct Document<'a> {
     shares_chunks: bool,
     snapshots: &'a [Row],
     log_files: u64,
-    /// Runbooks and configurations that were new there.
+    /// Runbooks and configurations that the destination did not have.
     published: Vec<String>,
 }
 

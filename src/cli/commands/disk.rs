@@ -1,4 +1,4 @@
-//! `lifeboat disk`: the disks that take turns at a repository's address.
+//! `lifeboat disk`: manages the disks that are rotated at a repository's location.
 
 use context::exit::{CommandResult, Failure, Outcome};
 use context::opening::{self, Credentials};
@@ -96,7 +96,7 @@ fn add(args: &AddArgs, mut choice: RepositoryChoice, context: &Context) -> Resul
         return Err(Failure::usage("disks take turns in a directory, here or behind sftp://")
             .hint("run this where they are mounted"));
     }
-    // A repository of `setup` has no passphrase, so one in the environment is meant for something else.
+    // A repository created by `setup` has no passphrase, so one in the environment is meant for something else.
     choice.identity_files.extend(context.key_of_setup(&choice.url).map(Into::into));
     let found = match opening::in_use(context, &choice) {
         Ok((client, Ok(config))) => Some((client, config)),
@@ -147,7 +147,7 @@ fn add(args: &AddArgs, mut choice: RepositoryChoice, context: &Context) -> Resul
     Ok(())
 }
 
-/// Fails if another disk has `name`. The last one seen is no other if it `is_here`.
+/// Fails if another disk has `name`. With `is_here`, the disk seen last is this one and does not count.
 fn expect_free(name: Option<&String>, at: &Turns, is_here: bool) -> Result<(), Failure> {
     match name
         .and_then(|name| at.rotation.named(name))
@@ -161,7 +161,7 @@ fn expect_free(name: Option<&String>, at: &Turns, is_here: bool) -> Result<(), F
     }
 }
 
-/// Fills and names the replica that is an empty disk; or else, the only mirror in a directory.
+/// Syncs and names the replica that is on an empty disk or, if there is none, the only local mirror.
 fn fill(args: &AddArgs, choice: &RepositoryChoice, context: &Context) -> CommandResult {
     let local = || choice.replicas.iter().filter_map(|spec| Some((spec, directory_of(&spec.url)?)));
     let empty: Vec<_> = local().filter(|(_, dir)| !disks::has_repository(dir)).collect();

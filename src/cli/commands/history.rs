@@ -73,7 +73,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         return context.output.document(&object! { schema, path, path_base64, versions, unreadable });
     }
     let shown = context.output.table(&table(&found.versions));
-    // People ask because the newest state is wrong, so the example is the one before it.
+    // Users usually want to undo the newest version, so the example restores the previous one.
     let earlier = found.versions.iter().rev().skip(1).chain(found.versions.last());
     match earlier.into_iter().find_map(|version| Some((version.first.0.short(), command(version)?))) {
         Some((id, command)) if !context.output.quiet => {
@@ -83,7 +83,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     }
 }
 
-/// The absolute form of `typed`, without `..`. The file may be gone, so the file system is not asked.
+/// The absolute form of `typed`, without `..`. The file may be gone, so the path is resolved lexically.
 fn whole(typed: &Path) -> PathBuf {
     joined(Path::new(""), absolute(typed))
 }

@@ -121,7 +121,7 @@ fn check_empty(url: &str, choice: &RepositoryChoice, context: &Context) -> Resul
     }
 }
 
-/// Refuses a place with a repository. Anything else that is in the way is left to the caller to name.
+/// Fails if the location already holds a repository. The caller reports any other contents.
 fn refuse_used(client: &Client) -> Result<(), Failure> {
     match init::refuse_used(client) {
         Ok(()) | Err(ConfigError::Occupied { .. } | ConfigError::Missing { .. }) => Ok(()),
@@ -257,7 +257,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     context.question_settings();
     let mut recipients = read_recipients(&args.recipient)?;
     choice.urls().try_for_each(|url| check_empty(url, &choice, context))?;
-    // Under an empty mount point, the jobs would succeed on the wrong disk.
+    // If the disk is not mounted, the jobs would write to the file system under the mount point and succeed.
     let is_away = directory_of(&choice.url).is_some_and(|dir| disks::is_away(context, &dir));
     let own = context.key_of_setup(&choice.url).filter(|_| recipients.is_empty() && !is_away);
     if let Some(file) = own {
@@ -271,7 +271,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         let recipient = SlotRecipient::passphrase(passphrase, WORK_FACTOR_DEFAULT);
         recipients.push(recipient?);
     }
-    // A repository of its own would lock the other disks out, and the kit too.
+    // A separate repository would have new keys, which would not match the other disks or the kit.
     let is_plain =
         own.is_some() && recipients.len() == 1 && args.like.is_none() && choice.replicas.is_empty();
     let had_one = rotation::carried(context, &choice).is_ok();

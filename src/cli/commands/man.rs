@@ -13,7 +13,7 @@ use crate::cli::guides::{GUIDES, overview};
 use crate::cli::manual::{self, Page};
 use crate::cli::plain_manual::plain;
 
-/// The specification of the repository format. It is printed as it is written, for those who build a reader.
+/// The specification of the repository format. It is printed verbatim, for authors of other readers.
 const FORMAT: &str = include_str!("../../../docs/FORMAT.md");
 
 /// Print a manual page, or write all of them

@@ -126,7 +126,7 @@ impl MountPoint {
         let shown = escape::path(path);
         let is_made = match fs::read_dir(path).map(|mut entries| entries.next().is_none()) {
             Ok(true) => false,
-            // The mount would hide what is there, which may be what it needs itself.
+            // The mount would hide the directory's contents, which may include files that the mount needs.
             Ok(false) => return Err(Failure::usage(format!("{shown} is not empty")).hint(elsewhere)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let made = fs::DirBuilder::new().recursive(true).mode(0o755).create(path);
@@ -149,7 +149,7 @@ impl MountPoint {
 impl Drop for MountPoint {
     fn drop(&mut self) {
         if self.is_made {
-            // It stays if somebody has put something there.
+            // This fails, as intended, if the directory is no longer empty.
             let _ = fs::remove_dir(&self.path);
         }
     }

@@ -288,7 +288,7 @@ pub fn send(args: &SendArgs, context: &Context) -> CommandResult {
     Ok(outcome_of(&entry))
 }
 
-/// How sending `entry` has ended. Pending messages are kept and tried again, so they are not failures yet.
+/// The outcome of sending `entry`. Pending messages are kept and tried again, so they are not failures yet.
 fn outcome_of(entry: &Entry) -> Outcome {
     match entry.deliveries.iter().filter(|one| one.is_lost()).count() {
         0 if entry.deliveries.iter().all(|one| one.left_out().is_none()) => Outcome::Done,

@@ -48,7 +48,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let snapshots: Vec<SnapshotId> =
         match select(context, &repository, &args.snapshots, &FilterArgs::default()) {
             Ok(chosen) => chosen.snapshots.iter().map(|snapshot| snapshot.id).collect(),
-            // A snapshot that cannot be read is released by its whole id, or it could never be forgotten.
+            // An unreadable snapshot can be released by its full id; otherwise it could never be forgotten.
             Err(failure) if args.release && failure.kind() == ErrorKind::Damage => {
                 let ids = args.snapshots.iter().map(|name| SnapshotId::parse(&name.to_string()));
                 ids.collect::<Option<_>>().ok_or(failure)?

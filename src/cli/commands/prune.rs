@@ -224,7 +224,7 @@ fn collect_in(
             .warning("the store was too full for repacking; run this again, perhaps with --max-repack");
         return Ok(Outcome::Told(ErrorKind::Partial));
     }
-    // Somebody may rely on a secret being gone.
+    // With `--max-unused 0%`, the user may rely on a removed secret being gone from the store.
     if report.packs_prepaid > 0 && args.max_unused == Some(0.0) && !args.dry_run {
         return Ok(Outcome::Told(ErrorKind::Partial));
     }

@@ -1,4 +1,4 @@
-//! `lifeboat recover`: brings a repository back from the versions in its bucket, and proves the result.
+//! `lifeboat recover`: restores a repository from the object versions in its bucket, and verifies the result.
 
 mod remains;
 mod show;
@@ -27,7 +27,7 @@ use engine::text::{escape, format};
 
 use crate::cli::commands::recover::show::{Ending, Report};
 
-/// For those who took this command for the one that gets data out of the repository.
+/// A hint for users who mistake this command for a restore.
 const OTHER_COMMANDS: &str = "\
 to get your data back, use `lifeboat rescue` for whole machines, or `lifeboat restore` for files; `recover` \
 only undoes damage to the repository itself, in an S3 bucket with versioning";
@@ -164,7 +164,7 @@ pub fn run_on(args: &Args, choice: RepositoryChoice, context: &Context) -> Comma
     }
 }
 
-/// Lists the versions in all stores. Also returns the indices of the stores to mend; `None` if there are none.
+/// Lists the versions in all stores. Also returns the indices of the stores to repair; `None` if there are none.
 fn read_history(
     args: &Args,
     context: &Context,
@@ -176,7 +176,7 @@ fn read_history(
         return Err(Failure::usage(format!("there is no replica `{name}` that can be opened"))
             .hint("`lifeboat replica list` names them"));
     }
-    // A copy takes from the named replica alone. A recovery in place judges by all.
+    // With `--to`, read only the named replica. A recovery in place considers all replicas.
     places.retain(|place| args.to.is_none() || is_named(place));
     let is_chosen = |at: &usize| is_named(&places[*at]) && places[*at].client.store().vault().is_some();
     let chosen: Vec<usize> = (0..places.len()).filter(is_chosen).collect();
@@ -239,7 +239,8 @@ fn target(
     Ok(target)
 }
 
-/// Nothing has renewed the locks of hidden objects, and the thief may still have the credentials.
+/// Locks the recovered objects: their locks were not renewed while they were hidden, and the attacker may still have
+/// the credentials.
 fn lock_again(context: &Context, place: &Place, done: &Recovered, working: &lock::Context<'_>) {
     let Some(policy) = place.policy() else { return };
     let keys: Vec<_> = done.keys.iter().filter(|key| is_locked_kind(key)).cloned().collect();
@@ -251,8 +252,8 @@ fn lock_again(context: &Context, place: &Place, done: &Recovered, working: &lock
     }
 }
 
-/// Signs what has to be signed in the repository at `client`, and looks at the result. The attack came after
-/// the time `clean`.
+/// Signs the records that revive snapshots in the repository at `client`, and verifies the result. `clean` is a time
+/// before the attack.
 fn finish(
     context: &Context,
     (plan, clean): (&Plan, Timestamp),

@@ -1,7 +1,7 @@
-//! `lifeboat repair`: the one answer to damage.
+//! `lifeboat repair`: repairs all kinds of damage.
 //!
-//! A check gives the plan, the repair does all that loses nothing, and a second check says what is left. So
-//! `repair` and `check` agree, and whatever is left has a remedy other than another repair.
+//! A first check produces the plan, the repair performs every lossless step, and a second check reports the remaining
+//! damage. So `repair` and `check` agree, and whatever is left has a remedy other than another repair.
 
 mod copies;
 mod show;
@@ -137,7 +137,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     })
 }
 
-/// Does all that loses nothing. Also returns false if side files could not be added.
+/// Performs every lossless repair. The returned flag is false if sidecars could not be added.
 fn mend(
     args: &Args,
     context: &Context,
@@ -168,23 +168,24 @@ fn mend(
     Ok((report, sides.refusal.is_none()))
 }
 
-/// The next step for what was `found` after the repair, or in a dry run before it.
+/// The next step for the findings that remain after the repair or, in a dry run, for those before it.
 fn next(found: &CheckReport, damaged: &[Damaged], is_dry_run: bool) -> Remedy {
     let of_snapshot =
         |one: &Damaged| if one.backup_of.is_some() { Remedy::Backup } else { one.remedy.clone() };
     let of_finding = |one: &Finding| {
-        // Forgetting a snapshot of which anything can be restored would lose more than the damage has.
+        // Suggest forgetting only snapshots that are lost entirely: forgetting others would discard restorable data.
         let lost = one.consequence.snapshots.iter().filter(|id| found.lost_snapshots.contains(*id));
         let snapshots: Vec<SnapshotId> = lost.filter_map(|id| SnapshotId::parse(id)).collect();
         match &one.remedy {
-            // The store has refused it, and a warning has said why. Nothing is lost, so nothing is given up.
+            // The store rejected the write, and a warning gave the reason. No data is lost, so there is nothing to
+            // discard.
             _ if one.is_mendable && Key::new(&one.object).is_ok_and(|key| !key.kind().traits().has_spare) => {
                 Remedy::None
             }
             Remedy::Repair if is_dry_run || damaged.iter().any(|one| one.remedy != Remedy::None) => {
                 Remedy::None
             }
-            // The repair could do nothing about it, and no snapshot can be replaced with a better one.
+            // The repair could not fix this, and replacing snapshots would not help.
             Remedy::Repair if snapshots.is_empty() => Remedy::accept(&one.object),
             Remedy::Repair => Remedy::Forget { snapshots },
             remedy => remedy.clone(),
@@ -194,7 +195,7 @@ fn next(found: &CheckReport, damaged: &[Damaged], is_dry_run: bool) -> Remedy {
     Remedy::first(left.map(of_finding).chain(damaged.iter().map(of_snapshot)))
 }
 
-/// Says what is left, and what to do about it.
+/// Prints the remaining damage and the next step.
 fn tell_rest(
     args: &Args,
     context: &Context,

@@ -56,7 +56,7 @@ pub struct Args {
     pub directory: PathBuf,
 }
 
-/// A role, or `None` for all rights.
+/// A role, or `None` for unrestricted access.
 type Rights = Option<Role>;
 
 pub fn run(args: &Args) -> CommandResult {

@@ -98,7 +98,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     Ok(Outcome::Done)
 }
 
-/// Explains the marks of mass changes: of several for one loss, the first. `snapshots` must be sorted oldest first.
+/// Explains the `!` markers of mass changes; if one incident has several, only the first. `snapshots` must be sorted
+/// oldest first.
 fn marks(snapshots: &[Snapshot]) -> Vec<String> {
     let mut jobs: BTreeMap<String, Vec<&Snapshot>> = BTreeMap::new();
     snapshots.iter().for_each(|one| jobs.entry(series(one)).or_default().push(one));

@@ -1,4 +1,4 @@
-//! `lifeboat store`: tests a store, and prints the rights and the lifecycle rules that a bucket needs.
+//! `lifeboat store`: tests a store, and prints the access policies and the lifecycle rules that a bucket needs.
 
 mod iam;
 mod lifecycle;

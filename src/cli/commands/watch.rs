@@ -189,7 +189,7 @@ fn show(context: &Context, document: &Document) -> CommandResult {
     }
     let now = context.clock.now();
     let missed = document.goals.iter().filter(|goal| goal.is_alarming(now));
-    // Cron mails all output, so only a terminal gets more than what the exit status counts.
+    // Cron mails all output, so without a terminal print only the problems that affect the exit status.
     let problems: Vec<Problem> = match context.output.width {
         Some(_) => document.problems.clone(),
         None => missed.map(Problem::from).chain(document.schedule.clone()).collect(),

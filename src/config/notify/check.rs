@@ -1,4 +1,4 @@
-//! Finds mistakes in notifications that the schema alone cannot: duplicate names, contacts without the
+//! Finds errors in the notification settings that the schema alone cannot: duplicate names, contacts without the
 //! address that their channel needs, rules without recipients.
 
 use std::collections::BTreeSet;

@@ -1,4 +1,4 @@
-//! Makes a PostgreSQL server archive its log with `lifeboat wal push`.
+//! Makes a PostgreSQL server archive its WAL with `lifeboat wal push`.
 //!
 //! The server runs that command under its own account, which can read neither Lifeboat's configuration nor
 //! its keys. So it gets a directory `lifeboat` among its own files: a script, the repository's address, and a
@@ -24,7 +24,7 @@ pub const COMMAND: &str = "sh lifeboat/push %p";
 /// The files in it with the key, and with the addresses of the stores.
 pub const KEY: &str = "key";
 pub const ADDRESSES: &str = "lifeboat.toml";
-/// Asks a primary for its position, and says what is wrong if the repository has more than that.
+/// The query for a primary's WAL position, and the message for a repository that has WAL beyond it.
 pub const POSITION: &str = "SELECT to_json(pg_current_wal_insert_lsn()::text)";
 pub const FOREIGN: &str = "the repository has another server's WAL for this timeline, as after a clone or a rollback of the \
     machine; `lifeboat man point-in-time` says how to give this one a timeline of its own";
@@ -40,7 +40,7 @@ pub const QUERY: &str = "SELECT json_build_object('system', (SELECT system_ident
                 WHERE last_failed_time > coalesce(last_archived_time, '-infinity'))) \
     FROM (SELECT json_object_agg(name, setting) AS s FROM pg_settings) AS settings";
 
-/// What a server says of its archiving. A user who is no administrator is not shown the directory.
+/// A server's WAL archiving settings and status. Only an administrator can see the directory.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Archiving {
     pub system: String,
@@ -57,8 +57,8 @@ pub struct Archiving {
 }
 
 impl Archiving {
-    /// True if the server hands its log to a command that names Lifeboat. `/bin/true` is the usual way to
-    /// switch archiving off without a restart.
+    /// True if the server passes its WAL to a command that names Lifeboat. `/bin/true` is the usual way to switch
+    /// archiving off without a restart.
     pub fn is_on(&self) -> bool {
         self.mode != "off"
             && self.library.as_deref().is_none_or(str::is_empty)
@@ -101,7 +101,7 @@ pub fn address_line(address: &str) -> String {
     format!("url = {}\n", serde_json::Value::from(address))
 }
 
-/// Says which of the job's stores, given by their `addresses`, the archiver with the file `text` leaves out.
+/// Returns a message if one of the job's store `addresses` is missing from `text`, the archiver's configuration.
 pub fn missing_store(text: &str, mut addresses: impl Iterator<Item = String>) -> Option<String> {
     let missing = addresses.find(|address| !text.contains(&address_line(address)))?;
     Some(format!("the archiver does not store the log in {}", missing.split('?').next().unwrap_or_default()))
@@ -126,7 +126,7 @@ impl Source {
 
 /// Whether the settings in the data directory `data` keep its server from archiving with Lifeboat.
 pub fn is_turned_off(data: &Path) -> bool {
-    // `wal setup` writes this file, and it has the last word.
+    // `wal setup` writes this file, and it overrides all others.
     let text = fs::read(data.join("postgresql.auto.conf")).unwrap_or_default();
     let settings: BTreeMap<String, String> = lines(&text).filter_map(setting).collect();
     settings.get("archive_mode").is_some_and(|mode| mode == "off")

@@ -1,6 +1,6 @@
-//! Gives up segments of the log that wait to be archived, so that a store that is away cannot fill the server's disk.
+//! Drops WAL segments that are waiting to be archived, so that an unreachable store cannot fill the server's disk.
 //!
-//! The store cannot be told of that gap, so a file beside the segments has it for `status`.
+//! The gap cannot be recorded in the store, so a file beside the segments records it for `status`.
 
 use std::fs;
 use std::path::Path;
@@ -9,10 +9,11 @@ use engine::repo::wal::base::Span;
 use engine::repo::wal::local::waiting;
 use engine::repo::wal::name::{File, segment_name};
 
-/// The name and size of the last segment that was given up.
+/// The file with the name and size of the last dropped segment.
 const RECORD: &str = "lifeboat-dropped";
 
-/// Whether the file `path` is to be given up, because more than `limit_bytes` wait. The history of a timeline never is.
+/// Whether to drop the file `path` because more than `limit_bytes` are waiting. Timeline history files are never
+/// dropped.
 pub fn drops(path: &Path, limit_bytes: u64) -> bool {
     let dropped = || {
         let (dir, name, bytes) = (path.parent()?, path.file_name()?.to_str()?, path.metadata().ok()?.len());
@@ -26,14 +27,14 @@ pub fn drops(path: &Path, limit_bytes: u64) -> bool {
         {
             return None;
         }
-        // On a full disk it is given up all the same; the repository shows the gap later.
+        // If the disk is too full for this record, the segment is still dropped; the repository shows the gap later.
         let _ = is_segment(name).then(|| fs::write(dir.join(RECORD), format!("{name} {bytes}")));
         Some(())
     };
     dropped().is_some()
 }
 
-/// The last segment that was given up in the log directory `dir`, if a recovery from `base` would need it.
+/// The last dropped segment in the WAL directory `dir`, if a recovery from `base` would need it.
 pub fn dropped_after(dir: &Path, base: &Span) -> Option<String> {
     let text = fs::read_to_string(dir.join(RECORD)).ok()?;
     let (name, bytes) = text.split_once(' ')?;

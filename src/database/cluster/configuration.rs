@@ -12,12 +12,12 @@ use crate::manifest::layout::{ConfigurationPaths, joined};
 const DEPTH_MAX: usize = 10;
 /// Debian keeps these beside `postgresql.conf`.
 const COMPANIONS: [&str; 3] = ["start.conf", "pg_ctl.conf", "environment"];
-/// Settings that name a place which the server writes to, or takes its identity from.
+/// Settings that name a path which the server writes to, or takes its identity from.
 const PLACES: [&str; 5] = ["data_directory", "config_file", "hba_file", "ident_file", "external_pid_file"];
-/// These do so only if the path leads out of the data directory.
+/// Settings that count as such paths only if they point outside the data directory.
 const DIRECTORIES: [&str; 2] = ["log_directory", "stats_temp_directory"];
 
-/// Where files are read from. Both methods give `None` for what is missing or closed.
+/// Where files are read from. Both methods give `None` for a missing or unreadable path.
 pub trait Reader {
     fn read(&mut self, path: &Path) -> Option<Vec<u8>>;
     fn list(&mut self, directory: &Path) -> Option<Vec<String>>;
@@ -67,7 +67,7 @@ fn leaves(path: &str) -> bool {
     path.starts_with('/') || path.split('/').any(|name| name == "..")
 }
 
-/// `text` with the settings for which `is_unwanted` holds made comments.
+/// Comments out the settings in `text` that match `is_unwanted`.
 pub fn without(text: &[u8], is_unwanted: impl Fn(&str, &str) -> bool) -> Vec<u8> {
     let mut kept = Vec::new();
     for line in lines(text) {
@@ -89,7 +89,7 @@ fn lists(file: &Path, text: &[u8]) -> Vec<(String, PathBuf)> {
     names.map(|name| (name.to_owned(), beside(file, name))).collect()
 }
 
-/// `line` with the list `old` called `new`.
+/// Renames the list `old` to `new` in `line`.
 fn renamed(line: &[u8], old: &str, new: &str) -> Vec<u8> {
     let ends = |byte: &u8| b" \t,#\r\n".contains(byte);
     let word = |word: &[u8]| match word.strip_prefix(format!("@{old}").as_bytes()) {
@@ -145,8 +145,8 @@ impl Configuration {
         found
     }
 
-    /// The files that make a copy of the data directory `data` start by itself, by their paths in it. They name no
-    /// place of the original. What lay outside is written into the file that included it.
+    /// The files that make a copy of the data directory `data` start by itself, by their paths in it. They refer to no
+    /// path of the original. Included files from outside the data directory are inlined.
     pub fn gathered(&self, data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         let mut gathered = BTreeMap::new();
         let usual = ConfigurationPaths::usual(data);
@@ -169,7 +169,7 @@ impl Configuration {
         into.insert(name.to_owned(), without(&text, names_place));
     }
 
-    /// The text of `file` for `place`, with its includes written out unless they and the file stay where they are.
+    /// The text of `file` for `place`, with its includes inlined unless they and the file stay where they are.
     fn expanded(
         &self,
         file: &Path,

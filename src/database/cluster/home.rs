@@ -1,7 +1,7 @@
-//! Installs the archiver's files in a server's data directory, without harm to those that work.
+//! Installs the archiver's files in a server's data directory, without breaking a working setup.
 //!
-//! All is done by the directory's owner, who could otherwise lead root astray with a link; for a server in a
-//! container, inside that. New files are tried in a directory of their own before they take the others' place.
+//! Everything runs as the directory's owner, who could otherwise redirect root with a symlink, and inside the server's
+//! container if it has one. New files are tested in a staging directory before they replace the old ones.
 
 use std::io::Read;
 use std::path::PathBuf;
@@ -16,7 +16,7 @@ use machine::script;
 use crate::client::Source;
 use crate::cluster::archiver::DIRECTORY;
 
-/// The files that are being tried, and those that they have replaced. Base backups leave both out.
+/// The directories for the staged files and for the files that they replaced. Base backups leave both out.
 pub const NEW: &str = "pgsql_tmp.lifeboat-new";
 const OLD: &str = "pgsql_tmp.lifeboat-old";
 
@@ -98,7 +98,7 @@ impl<'a> Home<'a> {
         self.shell(INSTALL, &[OLD, DIRECTORY, NEW], Input::Nothing).map(drop)
     }
 
-    /// Forgets the files that `install` has replaced.
+    /// Deletes the files that `install` has replaced.
     pub fn confirm(&self) -> Result<(), ContributeError> {
         self.shell(r#"rm -rf -- "$1""#, &[OLD], Input::Nothing).map(drop)
     }

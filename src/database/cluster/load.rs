@@ -1,4 +1,4 @@
-//! The action that restores a base backup of PostgreSQL, and replays the log on it if that is asked for.
+//! The action that restores a base backup of PostgreSQL, and replays WAL on it if requested.
 
 use engine::repo::wal::base::has_window;
 use engine::repo::wal::locate::Stop;
@@ -29,7 +29,8 @@ impl Restore<'_> {
         let purpose = match () {
             () if target.is_ours => Purpose::Throwaway,
             () if request.is_standby => Purpose::Standby,
-            // Without a replay the cluster stays on its timeline, whose names are the original's.
+            // Without a replay the cluster stays on its timeline, so its segment names would collide with the
+            // original's.
             () if request.succeeds_original && (request.stop.is_some() || !has_window(self.attachment)) => {
                 Purpose::Successor
             }

@@ -1,8 +1,8 @@
-//! Restores a base backup, replays the log on it, and puts the result in its places.
+//! Restores a base backup, replays WAL on it, and moves the result into place.
 //!
-//! All is prepared beside the places, and moved there at the very end, so a failure leaves an old cluster as it was.
-//! Only a delta works in the old cluster's own files. Until it is finished, no server starts on a cluster: its
-//! `postgresql.auto.conf` asks for a library that does not exist.
+//! Everything is prepared in staging directories and moved into place at the very end, so a failure leaves an old
+//! cluster as it was. Only a delta restore works in the old cluster's own files. No server can start on an unfinished
+//! cluster: its `postgresql.auto.conf` asks for a library that does not exist.
 
 mod fetch;
 mod former;
@@ -45,14 +45,14 @@ pub struct Supply<'a> {
     pub prepare: &'a dyn Fn(&CommandLine) -> Result<Invocation, LoadError>,
 }
 
-/// A cluster that is in its places.
+/// The result of a completed recovery.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Recovered {
     /// The command that starts its server; `None` in a sandbox.
     pub start: Option<String>,
     /// Its directories, the data directory first.
     pub places: Vec<String>,
-    /// Where all is kept that was there before.
+    /// The paths to which the previous contents were moved.
     pub kept: Vec<String>,
     /// What is different from the original.
     pub remarks: Vec<String>,
@@ -61,7 +61,7 @@ pub struct Recovered {
 }
 
 impl Recovered {
-    /// What to tell the user, apart from the flaw; the command comes last.
+    /// The messages for the user, except `flaw`; the start command comes last.
     pub fn advice(&self) -> impl Iterator<Item = String> {
         let kept = (!self.kept.is_empty())
             .then(|| format!("files of the replaced cluster are kept in {}", self.kept.join(", ")));

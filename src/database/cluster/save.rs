@@ -1,7 +1,7 @@
 //! Makes a base backup: as files where the cluster can be read on this machine, or else with `pg_basebackup`.
 //!
-//! One connection is held from beginning to end. Its temporary slot makes the server keep the log that the backup
-//! needs, and goes with it, however the backup ends.
+//! One connection is held from beginning to end. Its temporary slot makes the server keep the WAL that the backup
+//! needs, and is dropped with the connection, however the backup ends.
 
 mod archived;
 mod facts;
@@ -33,7 +33,7 @@ use crate::postgres::session::{Session, literal};
 
 const PID_FILE_MAX_BYTES: u64 = 64 << 10;
 
-/// The part of the log that makes a backup's files consistent.
+/// The WAL range that makes a backup's files consistent.
 #[derive(Clone, Copy, Debug)]
 struct Extent {
     start: Lsn,
@@ -41,7 +41,7 @@ struct Extent {
     timeline: u32,
 }
 
-/// A base backup under way.
+/// A base backup in progress.
 struct Saving<'a> {
     source: &'a Source,
     session: Session,
@@ -132,7 +132,7 @@ fn manual(file: &str, steps: Vec<String>, version: &str) -> Manifest {
     }
 }
 
-/// The data directory, if this machine has that of the very server which answers; its owner goes into `layout`. A
+/// The data directory, if it is on this machine and belongs to the connected server; its owner goes into `layout`. A
 /// standby has the same path and system identifier as its primary, but not the same `postmaster.pid`.
 fn directory_here(
     session: &mut Session,
@@ -153,7 +153,7 @@ fn directory_here(
     Ok(Some(data))
 }
 
-/// The server reads its own files: it has the rights for them, and no others, wherever it runs.
+/// The server reads its own files: it has exactly the permissions needed, wherever it runs.
 impl Reader for Session {
     fn read(&mut self, path: &Path) -> Option<Vec<u8>> {
         let query = format!("SELECT encode(pg_read_binary_file({}), 'hex')", literal(path.to_str()?));

@@ -1,4 +1,4 @@
-//! The places of a cluster, and what its server needs to start again. The manifest of a base backup holds it.
+//! The directories of a cluster, and what its server needs to start again. The manifest of a base backup holds it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
@@ -92,7 +92,7 @@ impl Layout {
             .map(|(name, path)| (name.as_str(), joined(&self.data, path)))
             .filter(|(_, path)| !path.starts_with(&self.data))
     }
-    /// Where this machine has the server's `path`; `None` if it is only inside a container.
+    /// The host path of the server's `path`; `None` if it is only inside a container.
     pub fn outside(&self, path: &Path) -> Option<PathBuf> {
         self.mounts.as_ref().map_or(Some(path.to_owned()), |mounts| moved(path, mounts.iter()))
     }
@@ -115,7 +115,7 @@ impl Layout {
     }
 }
 
-/// `path` after the longest of the directories in `moves` that holds it has moved.
+/// Rewrites `path` by the pair in `moves` whose first directory is its longest prefix.
 pub fn moved<'a>(path: &Path, moves: impl Iterator<Item = (&'a PathBuf, &'a PathBuf)>) -> Option<PathBuf> {
     let holders = moves.filter_map(|(from, to)| Some((path.strip_prefix(from).ok()?, to)));
     let (rest, to) = holders.min_by_key(|(rest, _)| rest.as_os_str().len())?;

@@ -37,7 +37,7 @@ impl Account {
     }
 }
 
-/// As SQL has it.
+/// Formats the account as SQL.
 impl fmt::Display for Account {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&quoted(&self.user))?;

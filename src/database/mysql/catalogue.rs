@@ -16,9 +16,10 @@ pub fn identifier(column: &str) -> String {
     format!("CONCAT('`', REPLACE({column}, '`', '``'), '`')")
 }
 
-/// A query that generates statements to point the foreign keys that meet `condition` at the table `target`, an expression. They
-/// have followed a table that was moved away. The default rule is omitted, because MariaDB would record it as a different rule.
-/// The server would replace an index that it has made for a key, under the key's name, unless that index has been renamed once.
+/// A query that generates statements to point the foreign keys that meet `condition` at the table `target`, an
+/// expression. These keys still reference the old table after it was renamed. The default rule is omitted, because
+/// MariaDB would record it as a different rule. The server would replace an index that it has made for a key, under the
+/// key's name, unless that index has been renamed once.
 pub fn foreign_keys(condition: &str, target: &str) -> String {
     let usual = "IF(@@version LIKE '%MariaDB%', 'RESTRICT', 'NO ACTION')";
     let list = |column: &str| format!("GROUP_CONCAT({} ORDER BY ordinal_position)", identifier(column));

@@ -18,7 +18,7 @@ pub const LENIENCE: &str = "SET sql_mode = ''; SET autocommit = 1; SET max_state
     SET sql_generate_invisible_primary_key = 0; SET restrict_fk_on_non_standard_key = 0;\n";
 /// The last statement of every load. Its answer shows that the client has come that far.
 pub const END: &str = "\nSELECT '--lifeboat-end--';\n";
-/// Begins the rows of our own questions, among whatever else the client prints.
+/// Prefixes the rows of our own queries, among whatever else the client prints.
 pub const MARK: &str = "--lifeboat-";
 const FORCING: [&str; 6] =
     ["--force", "--binary-mode", "--comments", "--skip-reconnect", "--unbuffered", "--max-allowed-packet=1G"];

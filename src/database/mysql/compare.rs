@@ -34,7 +34,7 @@ const BATCH_BYTES: usize = 32 << 10;
 /// A table with so many statements in the dump is read over a connection of its own, while the dump is read on.
 const LARGE_STATEMENTS: usize = 4;
 
-/// The differences, if there are any, with the gravest cause.
+/// The differences, if there are any, with the most serious cause.
 pub type Verdict = Result<(), (Cause, String)>;
 
 /// Compares `dump` with the loaded tables, or with the final ones if they have been moved into place.
@@ -126,7 +126,7 @@ impl Dumped {
     }
 }
 
-/// A question to the server about one table or sequence.
+/// A query for one table or sequence.
 struct Request {
     name: String,
     text: String,
@@ -140,7 +140,7 @@ struct Reading<'a> {
     staging: &'a Staging,
     /// The statement that sets the dump's time zone, if it has one.
     zone: &'static str,
-    /// Those that have not been sent yet.
+    /// The queries that have not been sent yet.
     requests: Vec<Request>,
     /// The tables that have not been compared yet.
     there: BTreeMap<String, Found>,

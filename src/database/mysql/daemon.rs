@@ -23,7 +23,7 @@ const ROOT_LOGIN: &str = script!("daemon/root_login.sh");
 /// fully compatible. A program with a MySQL name may in fact be MariaDB.
 const START: &str = script!("daemon/start.sh");
 
-/// MySQL or MariaDB. Its client and its unit are called like the engine.
+/// MySQL or MariaDB. Its client and its unit are named after the engine.
 pub struct Mysql(pub Engine);
 
 impl Daemon for Mysql {

@@ -1,4 +1,4 @@
-//! Views, routines, triggers and events of other accounts, in a load by an account that may not name those.
+//! Handles stored programs whose definer the loading account is not allowed to set.
 
 use std::io;
 
@@ -11,7 +11,7 @@ use crate::mysql::quoted;
 /// How the server refuses a definer.
 pub const REFUSED: &str = "ERROR 1227 ";
 
-/// Statements that fail so if the account may not use `clause`. They leave nothing behind.
+/// Statements that fail with that error if the account may not use `clause`. They leave nothing behind.
 pub fn probe(clause: &[u8]) -> Vec<u8> {
     [
         b"CREATE OR REPLACE ",

@@ -18,7 +18,7 @@ use crate::mysql::tables::{Load, Taker};
 use crate::mysql::{literal, quoted};
 use crate::produced::Produced;
 
-/// They must fit into the marker's comment.
+/// Limits on the recorded errors, which must fit into the marker table's comment.
 const ERRORS_MAX: usize = 8;
 const ERROR_MAX_CHARS: usize = 240;
 

@@ -12,7 +12,7 @@ use crate::mysql::users::without_logins;
 
 /// The dump may have grants on what was dropped, or is not being restored. Existing foreign servers are kept.
 const HARMLESS: [&str; 4] = ["1049", "1146", "1305", "1476"];
-/// How the names begin that belong to a server or its provider, which has given them what they need.
+/// Name prefixes of the accounts that belong to the server or its provider, and already have their privileges.
 const NOT_THE_USERS: [&str; 6] = [
     "root`@`localhost",
     "root'@'localhost",
@@ -25,7 +25,7 @@ const NOT_THE_USERS: [&str; 6] = [
 pub const MAY_NOT_CREATE: &str =
     "the restoring account may not create users, so the dump's users and grants are not restored";
 
-/// Lines that contain one of `without` are left out. Returns a remark if users are not this account's business.
+/// Lines that contain one of `without` are left out. Returns a remark if this account may not create users.
 pub fn grant(dump: &[u8], without: &[String], clients: Clients<'_>) -> io::Result<Option<String>> {
     let text = String::from_utf8_lossy(dump);
     let lines: Vec<&str> =

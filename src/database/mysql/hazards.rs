@@ -1,4 +1,4 @@
-//! Looks at the tables before a dump, for what would stop the dump or come back differently.
+//! Inspects the tables before a dump, for anything that would fail the dump or not be restored faithfully.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,7 +23,7 @@ const NO_SUCH_TABLE: &str = "1146";
 pub struct Delicate {
     /// Of type `FLOAT`.
     pub rounded: Vec<String>,
-    /// In a character set that does not survive the way through UTF-8.
+    /// In a character set that does not survive a round trip through UTF-8.
     pub converted: Vec<String>,
     /// Whether some history is ordered by transaction ids, which makes the program refuse all history.
     pub has_transaction_history: bool,
@@ -40,14 +40,15 @@ fn list(schemas: &[Schema]) -> String {
     schemas.iter().map(|schema| literal(&schema.name)).collect::<Vec<_>>().join(", ")
 }
 
-/// What stands around a table's name in an omission. Stored dumps have no other record of it.
+/// The text before and after a table's name in an omission message. Stored dumps have no other record of omitted
+/// tables.
 const OMITTED: (&str, &str) = ("the table ", " is not dumped, because ");
 
 fn omission(table: &str, why: &str) -> String {
     [OMITTED.0, table, OMITTED.1, why].concat()
 }
 
-/// Begins the detail with the tables of a database that the job's options have left out, one on each line.
+/// The key prefix of the detail with the tables of a database that the job's options have left out, one on each line.
 const IGNORED: &str = "ignored in ";
 
 pub(super) fn record_ignored(schemas: &[Schema], dumped: &BTreeMap<String, Contents>, into: &mut Attachment) {

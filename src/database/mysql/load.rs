@@ -1,10 +1,10 @@
 //! MySQL and MariaDB: loads each database's tables into a temporary database, verifies them, and then moves
 //! them into place.
 //!
-//! These servers cannot rename a database, but one statement can move any number of tables atomically. That
-//! statement swaps the old tables for the new, so one complete set is always in place. Views, routines,
-//! triggers and events cannot be moved, so they are created afterwards. Before a live database is replaced,
-//! they are tried in the temporary one (`mysql::trial`). The old tables are dropped last.
+//! These servers cannot rename a database, but one statement can move any number of tables atomically. That statement
+//! swaps the old tables for the new, so one complete set is always in place. Views, routines, triggers and events
+//! cannot be moved, so they are created afterwards. Before a live database is replaced, they are test-created in the
+//! temporary one (`mysql::trial`). The old tables are dropped last.
 //!
 //! A marker table in the temporary database shows the progress of a load, so that the next attempt can
 //! continue. A load goes on after an error, which is kept with the marker: the comparison reports it, and
@@ -45,7 +45,8 @@ const UNSAVED: &str = script!("load/unsaved.sh");
 /// statement was reached. The client also prints each failed statement, which may be of any size.
 const FORCED: &str = script!("load/forced.sh");
 
-/// Runs the statements that a query returns. What only MySQL's system users may drop stays; the trial has said so.
+/// Runs the statements that a query returns. What only MySQL's system users may drop stays; the trial creation has
+/// reported that.
 const DROP: &str = script!("load/drop.sh");
 
 /// The client as `mysql::clients` needs it.
@@ -113,8 +114,8 @@ impl Restore<'_> {
         Ok(actions)
     }
 
-    /// The script for statements that follow the move. Their errors hold nothing back, so there is nothing to
-    /// accept unless the user has asked for that.
+    /// The script for statements that follow the move. Their errors do not stop the move, so they count as acceptable
+    /// only if the user passed `--accept`.
     fn reporting(&self) -> String {
         let status = if self.target.accept { Cause::Flawed.status() } else { 1 };
         format!("status={status}{FORCED}{REPORT}")
@@ -137,8 +138,8 @@ impl Restore<'_> {
         }
     }
 
-    /// The way for an account that may rename tables in the final database, but not in the temporary ones. The server checks
-    /// the privileges before it looks for the table.
+    /// The alternative commands for an account that may rename tables in the final database, but not in the temporary
+    /// ones. The server checks the privileges before it looks for the table.
     fn mysql_within(
         &self,
         stage: &Stages,
@@ -180,8 +181,8 @@ impl Restore<'_> {
         has_table(&stage.name, &self.is_chosen("table_name"))
     }
 
-    /// A condition that `column` names a live table that gives way. One that the backup has not dumped stays,
-    /// because it may be the only copy.
+    /// A condition that `column` names a live table that is replaced. One that the backup has not dumped stays, because
+    /// it may be the only copy.
     fn is_replaced(&self, stage: &Stages, column: &str) -> String {
         let kept = omitted_tables(self.attachment, &stage.source);
         kept.fold(self.is_chosen(column), |so_far, table| format!("{so_far} AND NOT {}", is(column, table)))
@@ -298,7 +299,7 @@ impl Restore<'_> {
         }
     }
 
-    /// The commands that try the programs of `stage`; none unless it may replace a database.
+    /// The commands that test-create the stored programs of `stage`; none unless it may replace a database.
     fn mysql_trial(&self, stage: &Stages, all: &[Stages], only_stand_ins: bool) -> Vec<CommandLine> {
         let staged = all.iter().map(|one| (one.source.clone(), one.loaded.clone())).collect();
         let through = Through::Trial(Trial { scope: self.scope(stage), staged, only_stand_ins });

@@ -37,7 +37,8 @@ const OF_A_DATABASE: [&str; 15] = [
     "UPDATE",
 ];
 
-/// Asks for what stays the same as long as the data directory does. MariaDB has no id, but knows when its tables were made.
+/// The query for an id that lasts as long as the data directory. MariaDB has no id, but knows when its tables were
+/// made.
 pub fn server_id_query(is_mariadb: bool) -> &'static str {
     if is_mariadb {
         "SELECT UNIX_TIMESTAMP(MIN(create_time)) FROM information_schema.tables WHERE table_schema = 'mysql' AND engine <> 'CSV'"
@@ -190,7 +191,7 @@ impl Request<'_> {
         sql
     }
 
-    /// `grant`, which reaches further, for the chosen databases alone.
+    /// Restricts the broader `grant` to the chosen databases.
     fn narrowed(&self, grant: &Grant<'_>) -> Vec<String> {
         let privileges =
             Vec::from_iter(grant.privileges.split(", ").filter(|name| OF_A_DATABASE.contains(name)));

@@ -77,7 +77,7 @@ pub fn without_alterations(dump: &[u8]) -> Vec<u8> {
         .collect()
 }
 
-/// What to tell the user if `prepared` disables events.
+/// The message for the user if `prepared` disables events.
 pub fn silenced(dump: &[u8], scope: &Scope) -> Option<String> {
     let all = statements(dump).into_iter().map(Statement::new);
     let events: Vec<String> = all.filter_map(|one| one.enabled().and_then(|_| one.subject())).collect();
@@ -110,7 +110,7 @@ pub fn without_definers(dump: &[u8], unwanted: impl Fn(&[u8]) -> bool) -> Vec<u8
     statements(dump).into_iter().flat_map(without).collect()
 }
 
-/// The SQL that creates each program of `dump` under a temporary name and drops it, in the lines that it had.
+/// The SQL that creates each program of `dump` under a temporary name and drops it, preserving line numbers.
 pub fn on_trial(dump: &[u8], staging: &Staging) -> Vec<u8> {
     let tried = |text: &[u8]| {
         let statement = Statement::new(text);
@@ -167,7 +167,7 @@ fn statements(dump: &[u8]) -> Vec<&[u8]> {
     all
 }
 
-/// A name, a keyword or a sign.
+/// A name, a keyword or punctuation.
 struct Token {
     place: Range<usize>,
     text: String,
@@ -243,12 +243,12 @@ impl<'a> Statement<'a> {
         Some([drop.as_bytes(), &text, drop.as_bytes(), b"\n"].concat())
     }
 
-    /// The place of the word that enables an event.
+    /// The token index of an event's `ENABLE` keyword.
     fn enabled(&self) -> Option<usize> {
         self.find(&["ENABLE", "DO"]).filter(|at| self.is(*at, "ENABLE") && self.creates("EVENT"))
     }
 
-    /// The place of the `DEFINER=…` clause.
+    /// The byte range of the `DEFINER=…` clause.
     fn definer(&self) -> Option<Range<usize>> {
         let next =
             self.find(&[&KINDS[..], &["SQL", "AGGREGATE"]].concat()).filter(|_| self.begins(&["CREATE"]))?;

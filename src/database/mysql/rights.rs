@@ -31,7 +31,7 @@ const READ_ROUTINES: [&str; 2] = ["SELECT", "SHOW_ROUTINE"];
 /// The server's errors for a missing privilege.
 pub(super) const DENIED: [&str; 4] = ["1044", "1045", "1142", "1227"];
 
-/// Begins the detail that lists the kinds of programs that a database's dump was made without.
+/// The key prefix of the detail that lists the kinds of programs that a database's dump was made without.
 const UNSEEN: &str = "unseen in ";
 
 /// Whether the job could not see the `kind` of programs in `database`, such as `triggers`, or has failed before it had them.
@@ -42,7 +42,8 @@ pub(super) fn is_unseen(dump: &Attachment, database: &str, kind: &str) -> bool {
 }
 
 impl Source {
-    /// Tries what MySQL needs for the position of a dump. Hosted servers refuse the lock whatever the grants say.
+    /// Tests the privileges that MySQL requires to read a dump's binlog position. Hosted servers refuse the lock
+    /// whatever the grants say.
     pub(super) fn may_take_position(&self, client: &str) -> Result<bool, ContributeError> {
         let mut invocation = client_of(&self.spec.server, client);
         invocation.arguments.push("--force".into());

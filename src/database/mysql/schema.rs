@@ -18,13 +18,13 @@ pub struct Schema {
     pub properties: String,
     /// The tables that the job asks for.
     pub tables: Vec<String>,
-    /// Those that its options name.
+    /// The tables that the job's options exclude.
     pub ignored: Vec<String>,
     pub views: Vec<String>,
     pub broken_views: Vec<String>,
     /// Tables that the server cannot read.
     pub unreadable: Vec<String>,
-    /// Those of a load that is not finished.
+    /// The temporary tables of an unfinished load.
     pub temporary: Vec<String>,
 }
 

@@ -55,7 +55,7 @@ pub struct Column {
     pub is_computed: bool,
     /// True for the start and end of a row in a system-versioned table.
     pub is_period: bool,
-    /// The place in the statement of ` DEFAULT …`, if the default uses a sequence.
+    /// The byte range in the statement of ` DEFAULT …`, if the default uses a sequence.
     pub sequence_default: Option<Range<usize>>,
 }
 
@@ -76,7 +76,7 @@ impl Column {
         matches!(self.character_set.as_str(), "utf8" | "utf8mb3" | "utf8mb4")
     }
 
-    /// Parses the definition at `start` of `text`. `bare` is that definition, blanked.
+    /// Parses the definition at `start` of `text`. `bare` is that definition with quoted text masked.
     fn parse(text: &[u8], start: usize, bare: &str, character_set: &str) -> Option<Self> {
         let open = bare.find('`').filter(|at| bare[..*at].trim().is_empty())?;
         let (name, len) = identifier(&text[start + open..])?;
@@ -159,7 +159,7 @@ pub fn is_indirect(engine: &str) -> bool {
     INDIRECT.iter().any(|one| one.eq_ignore_ascii_case(engine))
 }
 
-/// The words of blanked text with their offsets. Spaces within parentheses do not end a word.
+/// The words of masked text with their offsets. Spaces within parentheses do not end a word.
 fn words(bare: &str) -> impl Iterator<Item = (usize, &str)> {
     let (mut depth, mut next) = (0, 0);
     let all = bare.split(move |c: char| {

@@ -23,9 +23,9 @@ const PART_BYTES: usize = 256 << 10;
 /// The statements that begin the section of a table or sequence.
 const BEGINNINGS: [&str; 3] = ["DROP TABLE IF EXISTS ", "DROP SEQUENCE IF EXISTS ", "CREATE SEQUENCE "];
 
-/// The other statements that name one, up to its name.
+/// Prefixes of the other statements that name a table or sequence.
 const NAMING: [&str; 3] = ["/*!40000 ALTER TABLE ", "DO SETVAL(", "SELECT SETVAL("];
-/// What a load within the live database can do without. It changes nothing but its own tables.
+/// Statements that a load within the live database skips, because it must change only its own tables.
 const NEEDLESS: [&str; 4] = ["DROP ", "ALTER DATABASE ", "--", "\n"];
 /// A lock would keep the other connections out, and so would an open transaction.
 const LOCKING: [&str; 5] =
@@ -56,7 +56,7 @@ pub struct Load<'a, R> {
     staging: &'a Staging,
     scope: &'a Scope,
     is_mariadb: bool,
-    /// Who can take the rows of the latest table.
+    /// Which connections can take the rows of the latest table.
     rows: Taker,
     pub renamings: Vec<Renaming>,
     /// The latest table that was defined.

@@ -84,7 +84,7 @@ pub fn run(
     }
 }
 
-/// Creates programs. Those whose definer the account may not name become its own.
+/// Creates stored programs. If the account may not set a program's definer, it becomes the definer itself.
 fn create(sql: &[u8], load: impl Fn(&[u8]) -> SysResult<Finished>) -> SysResult<Finished> {
     let mut refused = Vec::new();
     for clause in programs::definers(sql) {

@@ -1,8 +1,8 @@
-//! Tries a database's views, routines, triggers and events before it replaces a live one.
+//! Test-creates a database's views, routines, triggers and events before it replaces a live one.
 //!
-//! They cannot be moved, so the real ones are created after the live ones are gone. Whether the server takes them
-//! depends on privileges, definers, settings and other databases. So they are first created in the temporary
-//! database, with events disabled.
+//! They cannot be moved, so the real ones are created after the live ones are gone. Whether the server accepts them
+//! depends on privileges, definers, settings and other databases. So they are first created in the temporary database,
+//! with events disabled.
 
 use std::io;
 
@@ -19,13 +19,13 @@ use crate::mysql::{literal, programs, quoted};
 const ERRORS_MAX: usize = 8;
 /// Where the dump begins for the client: after the load's settings, and `USE`.
 const FIRST_LINE: usize = 3;
-/// Begins the rows of our own questions, among whatever else the client prints.
+/// Prefixes the rows of our own queries, among whatever else the client prints.
 const MARK: &str = "--lifeboat-has--";
 
 /// The server's errors for a table, column or function that is missing.
 const ABSENT: [&str; 5] = ["1054", "1146", "1305", "1356", "1449"];
 
-/// The trial within the live database. Its views see the live tables, so what they miss there does not count.
+/// The trial within the live database. Its views see the live tables, so errors about missing objects are ignored.
 pub fn judge_within(staging: &Staging, dump: &[u8], clients: Clients<'_>) -> io::Result<Verdict> {
     let sql = programs::without_definers(&programs::prepared(dump, &staging.scope), |_| true);
     let said = clients.lines(&programs::on_trial(&sql, staging))?;
@@ -54,7 +54,7 @@ pub fn judge(trial: &Trial, dump: &[u8], clients: Clients<'_>) -> io::Result<Ver
             &Scope { from: from.clone(), to: to.clone(), tables: scope.tables.clone() },
         );
     }
-    // Definers have no rights in the temporary database.
+    // Definers have no privileges in the temporary database.
     let sql = programs::without_definers(&sql, |_| true);
     let create = |sql: &[u8]| run(&[format!("USE {};\n", quoted(own)).as_bytes(), sql].concat());
     if *only_stand_ins {

@@ -1,4 +1,4 @@
-//! A load for an account that has only its own database: the new tables wait there under other names.
+//! A load for an account that has only its own database: the new tables are staged there under temporary names.
 //!
 //! One statement swaps them for the old ones, and renames the marker table. What follows can be repeated from that marker: other
 //! tables' foreign keys are pointed to the new tables, the old ones are dropped, and the constraints get their names.
@@ -27,7 +27,7 @@ impl Within<'_> {
         self.drop_all(&format!("table_name REGEXP {TEMPORARY}"))
     }
 
-    /// `replaced` is the condition for the live tables that give way.
+    /// `replaced` is the condition for the live tables that are replaced.
     pub fn swap(&self, replaced: &str) -> io::Result<()> {
         let [loaded, placed] = [LOADED, PLACED].map(|marker| self.staging.name_of(marker));
         if self.tables("TRUE")?.contains(&loaded) {
@@ -106,7 +106,7 @@ impl Within<'_> {
         self.clients.ask(&format!("USE {}; {statements}", quoted(self.staging.database())))
     }
 
-    /// Runs `statements` with the lenience of a load.
+    /// Runs `statements` with the permissive settings of a load.
     fn run(&self, statements: impl Iterator<Item = String>) -> io::Result<()> {
         let (statements, mut errors) = (statements.collect::<Vec<_>>().join("\n"), Vec::new());
         if !statements.is_empty() {

@@ -37,7 +37,7 @@ const UNPACKED: &str = script!("daemon/unpacked.sh");
 /// that are here, without the workers that would begin their scheduled jobs.
 const START: &str = script!("daemon/start.sh");
 
-/// By what it is started for.
+/// PostgreSQL's server, by the kind of backup that it is started for.
 #[derive(Clone, Copy)]
 pub enum Postmaster {
     Dump,
@@ -150,8 +150,8 @@ fn empty_postgres(place: &str) -> Option<String> {
     (is_usual && databases <= POSTGRES_OWN).then_some(command)
 }
 
-/// The command that starts PostgreSQL: per cluster on Debian, a single service elsewhere. `None` if `place`
-/// is not the address of a local server.
+/// The command that starts PostgreSQL: per cluster on Debian, a single service elsewhere. `None` if the address is not
+/// that of a local server.
 fn start_command(root: &Path, place: Option<&str>) -> Option<String> {
     let names = |dir: &str| {
         let entries = fs::read_dir(root.join(dir)).into_iter().flatten().flatten();
@@ -190,7 +190,7 @@ fn start_command(root: &Path, place: Option<&str>) -> Option<String> {
     Some(format!("pg_ctlcluster {version} {name} start"))
 }
 
-/// True if a server with `settings` would listen at `place`, an address as printed by `psql`.
+/// True if a server with `settings` would listen at the given address, as printed by `psql`.
 fn listens(settings: &str, place: &str) -> bool {
     let setting = |name: &str, default: &str| {
         let mut lines =

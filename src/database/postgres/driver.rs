@@ -46,7 +46,7 @@ impl Driver for Postgres {
                 flags: ["-h", "-p"],
                 question: &["-XwAt", "-d", "postgres", "-c", "SELECT 1"],
                 answer: "1",
-                // A cluster's first user need not be called like the account that runs it.
+                // A cluster's first user need not have the same name as the account that runs it.
                 other_user: Some("postgres"),
             }),
         }

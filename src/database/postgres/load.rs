@@ -10,8 +10,9 @@
 //! in place, each in one transaction. Single tables are loaded and verified in a temporary database too, and
 //! then loaded once more into the live one.
 //!
-//! Some databases cannot be swapped: the account may create none, or an extension cannot follow (`way.sh`). The same three steps then
-//! create it if it is missing, compare a load that is rolled back, and commit a second one (`direct.sh`).
+//! Some databases cannot be swapped: the account may create none, or an extension would not survive the rename
+//! (`way.sh`). The same three steps then create it if it is missing, compare a load that is rolled back, and commit a
+//! second one (`direct.sh`).
 //!
 //! The work is done by the POSIX shell scripts in `postgres/`, which need only what a server's container has.
 
@@ -54,7 +55,7 @@ const ADOPT: &str = include_str!("load/adopt.sh");
 const JOBS: &str = include_str!("load/jobs.sh");
 const GENERATION: &str = include_str!("load/generation.sh");
 const WAY: &str = include_str!("load/way.sh");
-/// What a script needs to load directly, if that is the way.
+/// What a script needs to load directly, if that strategy is chosen.
 const DIRECT: [&str; 8] = [
     WAY,
     LEAVE_OUT,
@@ -166,7 +167,7 @@ impl Restore<'_> {
         self.attachment.details.contains_key(SELECTIVE)
     }
 
-    /// What becomes of the contents of a live database; see `way.sh`.
+    /// How to treat the contents of a live database; see `way.sh`.
     fn occupant(&self) -> &'static str {
         match (self.target.resumes, self.target.replace) {
             // Single tables are tried in a database of their own, if there can be one.
@@ -178,7 +179,7 @@ impl Restore<'_> {
         }
     }
 
-    /// Tells `way.sh` about the database of `stage`.
+    /// Sets the variables that describe the database of `stage` to `way.sh`.
     fn with_way(&self, stage: &Stages, command: CommandLine) -> CommandLine {
         command
             .variable("FINAL", if self.compares_rows() { &stage.name } else { "" })
@@ -188,7 +189,7 @@ impl Restore<'_> {
             .variable("IS_COPY", flag(stage.name != stage.source))
     }
 
-    /// The same, after `archive.sh`, with the dump `file` on standard input and the chosen tables last.
+    /// Like `on_server`, after `archive.sh`, with the dump `file` on standard input and the chosen tables last.
     fn on_dump(&self, file: &AttachedFile, parts: &[&str], words: &[&str]) -> CommandLine {
         let (writer, home) = self.writer();
         let (mut script, mut all) = (vec![ARCHIVE], vec![writer.as_str(), home]);
@@ -200,8 +201,8 @@ impl Restore<'_> {
             .variable("IS_SELECTIVE", flag(self.is_selective()))
     }
 
-    /// An action that creates tables. `commands` is passed `--no-tablespaces` if the tablespaces could not be
-    /// created, and in a rehearsal, where their directories belong to the machine's real server.
+    /// An action that creates tables. `commands` is passed `--no-tablespaces` if the tablespaces could not be created,
+    /// and in a drill, where their directories belong to the machine's real server.
     fn creating(&self, action: Action, commands: impl Fn(&str) -> Vec<CommandLine>) -> Action {
         let (option, is_rehearsal) = ("--no-tablespaces", self.target.is_rehearsal());
         let fallback = self.files("tablespaces").next().filter(|_| !is_rehearsal).map(|_| Fallback {

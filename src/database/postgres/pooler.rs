@@ -1,7 +1,7 @@
-//! Notices a pooler that lends one connection to several clients in turn, as pgbouncer does in transaction mode.
+//! Detects a pooler that multiplexes several clients over one connection, as pgbouncer does in transaction mode.
 //!
-//! `pg_dump` empties the search path of its session, and the application would be given that session next. So this asks before
-//! anything is set. A pooler in session mode does no harm, and is not noticed.
+//! `pg_dump` empties the search path of its session, and the application would be given that session next. So this
+//! check runs before anything is set. A pooler in session mode does no harm, and is not noticed.
 
 use engine::repo::snapshot::attachment::ContributeError;
 

@@ -66,7 +66,7 @@ const WITHOUT_LARGE_OBJECTS: (&str, &str) = (
     "the `options` leave the large objects of these databases out of the dump",
     "SELECT current_database() WHERE EXISTS (SELECT FROM pg_largeobject_metadata)",
 );
-/// What comes back differently, and the query that names it.
+/// What a restore does not reproduce exactly, each with the query that lists the affected objects.
 const CAVEATS: [(&str, &str); 4] = [
     (
         "these tables or materialized views use a function that needs a search path, so a restore may not load them \
@@ -133,7 +133,7 @@ pub(super) fn lock(session: &mut Session) -> Result<bool, ContributeError> {
     Ok(is_locked)
 }
 
-/// The tables whose names lead to another file, or to none, since the transaction's snapshot.
+/// The tables that were truncated, rewritten, renamed or dropped since the transaction's snapshot.
 pub(super) fn rewritten(session: &mut Session) -> Result<Vec<String>, ContributeError> {
     // `pg_dump` finds tables in the snapshot's catalogue, but reads whatever has their names now.
     let differs = "AND relfilenode IS DISTINCT FROM pg_relation_filenode(to_regclass(format('%I.%I', nspname, relname)))";
@@ -196,7 +196,7 @@ fn checksums(session: &mut Session, has_failed: &AtomicBool) -> io::Result<Conte
     contents::postgres::read(&mut BufReader::with_capacity(64 << 10, answer))
 }
 
-/// Ends a reading whose dump has failed.
+/// A reader that returns EOF once the dump has failed.
 struct Until<'a, R> {
     inner: R,
     has_failed: &'a AtomicBool,

@@ -1,13 +1,13 @@
-//! Names the rights that a role lacks for a dump. `pg_dump` stops at the first, and does not say what to grant.
+//! Lists the privileges that a role lacks for a dump. `pg_dump` stops at the first, and does not say what to grant.
 
 use engine::repo::snapshot::attachment::ContributeError;
 
 use crate::client::Source;
 
-/// How the server's refusals begin.
+/// Fragments of the server's permission errors.
 const REFUSALS: [&str; 3] = ["permission denied", "row-level security", "must be "];
 
-/// One line for each kind of right, with the first objects.
+/// One line for each kind of privilege, with the first objects.
 const QUERY: &str = r#"
 WITH own AS (SELECT c.oid, relkind, relrowsecurity, relforcerowsecurity, relowner, n.oid AS schema, nspname,
     format('%I.%I', nspname, relname) AS name

@@ -16,7 +16,7 @@ pub const KEPT: &str = "exists already, and keeps what it has";
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Globals {
     pub roles: String,
-    /// Kept separate from the roles, because a rehearsal server needs no tablespaces.
+    /// Kept separate from the roles, because a drill's server needs no tablespaces.
     pub tablespaces: String,
 }
 

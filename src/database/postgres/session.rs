@@ -13,7 +13,7 @@ pub struct Session {
     database: String,
 }
 
-/// `text` as SQL, whatever the server takes a backslash for.
+/// Quotes `text` as an SQL literal that works with any `standard_conforming_strings`.
 pub fn literal(text: &str) -> String {
     format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
 }

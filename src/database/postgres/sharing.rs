@@ -98,7 +98,7 @@ struct Parts<R> {
     text: BufReader<R>,
     /// The statement whose rows are being read.
     copy: Option<Vec<u8>>,
-    /// Emptied parts. A new one would cost a fault for each of its pages.
+    /// Buffers to reuse. A new one would cost a page fault for each of its pages.
     spare: Receiver<Vec<u8>>,
 }
 

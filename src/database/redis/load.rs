@@ -19,7 +19,8 @@ const REDIS_RESTS: &str = script!("load/rests.sh");
 /// Writes a Redis file. Creates a missing directory, owned by the server's usual account if that exists.
 const WRITE_REDIS: &str = script!("load/write.sh");
 
-/// Verifies the file with the first installed tool that knows its format. Redis and Valkey have parted ways.
+/// Verifies the file with the first installed tool that knows its format. The formats of Redis and Valkey have
+/// diverged.
 const CHECK_REDIS: &str = script!("load/check.sh");
 
 /// Moves a Redis file into place, with the same owner as its directory. A server in append-only mode ignores

@@ -1,4 +1,4 @@
-//! Which databases of a dump a request means.
+//! Selects the databases of a dump that a request refers to.
 
 use engine::repo::snapshot::attachment::AttachedFile;
 

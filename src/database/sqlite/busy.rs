@@ -15,7 +15,8 @@ use crate::sqlite::uri;
 const QUIET: Duration = Duration::from_secs(60);
 const ANSWER_LIMIT: Duration = Duration::from_secs(20);
 
-/// Those for which `is_wanted` holds. Programs that people run, such as browsers, keep theirs locked, and are passed over.
+/// The busy files that match `is_wanted`. Interactive programs, such as browsers, keep their files locked, and are
+/// skipped.
 pub fn files(is_wanted: impl Fn(&Path) -> bool) -> BTreeSet<PathBuf> {
     let mut files = BTreeSet::new();
     for holder in holders().iter().filter(|holder| service(holder.process).is_some()) {

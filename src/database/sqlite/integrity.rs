@@ -65,7 +65,7 @@ fn open(path: &Path, flags: OpenFlags, interrupt: &Interrupt) -> rusqlite::Resul
     let mut database = Connection::open_with_flags(path, flags)?;
     database.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
     database.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
-    // The services are to start on the WAL that a rescue would give them.
+    // Do not checkpoint: services must start with the same WAL as after a rescue.
     database.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
     // An index cannot be opened without its collation, although the check does not compare by it.
     database.collation_needed(|database, name| database.create_collation(name, str::cmp))?;

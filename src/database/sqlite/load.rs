@@ -23,9 +23,9 @@ const WRITE_SQLITE: &str = r#"umask 077; cat > "$1""#;
 /// is removed, because it would otherwise be applied to the new file.
 const PLACE_SQLITE: &str = script!("load/place.sh");
 
-/// Fails if the examination of `$1` by the other words finds anything. It cannot run without the application's own
-/// functions, collations and tokenizers, and versions of SQLite differ in which of them it needs. Prints `$1` if
-/// `sqlite3` is not installed.
+/// Fails if the integrity check of `$1`, run by the other arguments, finds anything. The check cannot run without the
+/// application's own functions, collations and tokenizers, and versions of SQLite differ in which of them it needs.
+/// Prints `$1` if `sqlite3` is not installed.
 const EXAMINE_SQLITE: &str = script!("load/examine.sh");
 
 /// Copies tables from `$1` into `$2` by the statements that the query `$6` returns, unless the query `$7`

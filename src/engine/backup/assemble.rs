@@ -53,7 +53,7 @@ pub struct Context<'e, 'c> {
     pub sources: usize,
     /// True if the job's `freeze` holds while the sources are read.
     pub is_frozen: bool,
-    /// True if all chunks in the catalogue are known to be stored, so they need not be looked up.
+    /// True if all chunks in the files cache are known to be stored, so they need not be looked up.
     pub all_there: bool,
     /// Queue for small files, pieces and trees.
     pub jobs: Sender<Job<'c>>,
@@ -224,7 +224,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         let mut entry =
             self.maker.dir(&scanned, path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
         let lacks = (!scanned.faults.is_empty()).then(|| "some of its entries could not be backed up".into());
-        // The doubt takes precedence, because the next backup looks for it.
+        // A suspected missing disk takes precedence, because the next backup looks for that message.
         entry.fault = scanned.doubt.clone().or(lacks).or(entry.fault);
         let key = StatKey::of(&scanned.stat);
         let mut left_out = scanned.left_out();

@@ -155,7 +155,7 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
         Ok(ChunkList { ids: self.put_joined(ids.iter().map(|id| &id.0[..]))?, indirect: true })
     }
 
-    /// Compresses the open blocks and passes them to the storer. The writer remains usable.
+    /// Compresses the open blocks and passes them to the uploader. The writer remains usable.
     pub fn flush(&mut self) -> Result<(), BackupError> {
         self.flush_block(ChunkKind::Data)?;
         self.flush_block(ChunkKind::Meta)

@@ -22,7 +22,7 @@ use crate::sys::meta::{flags, xattrs};
 use crate::sys::space;
 use crate::sys::stat::Stat;
 
-/// Free space that copies leave to the machine.
+/// Free disk space that the copies must leave.
 const RESERVE_BYTES: u64 = 256 << 20;
 
 pub struct Copies<'r> {
@@ -33,7 +33,7 @@ pub struct Copies<'r> {
     mapped: HashSet<u64>,
     /// `None` once the writers have resumed.
     resume: Option<Box<dyn FnOnce() + 'r>>,
-    /// The reads that wait for that, each with the file's size.
+    /// The reads that are deferred until then, each with the file's size.
     waiting: Vec<(FileJob, u64)>,
     /// The metadata of each copied file, as a read without contents.
     originals: HashMap<Slot, FileRead>,
@@ -111,7 +111,7 @@ impl<'r> Copies<'r> {
         Ok(Some(FileRead { xattrs, fault, flags, is_mapped, ..FileRead::whole(stat, 0) }))
     }
 
-    /// Lets the writers go on, and returns the reads that have waited for that.
+    /// Resumes the writers, and returns the deferred reads.
     pub fn resume(&mut self) -> Vec<(FileJob, u64)> {
         if let Some(resume) = self.resume.take() {
             resume();

@@ -37,8 +37,7 @@ pub struct DiskJob {
     pub is_frozen: bool,
 }
 
-/// The fault of a source that is a link to a device which is not there. It would be saved as a link, in
-/// silence.
+/// The fault for a source that is a symlink to a missing device, which would otherwise silently be saved as a link.
 pub fn absence(source: &Path) -> Option<String> {
     let target = std::fs::read_link(source).ok().filter(|_| !source.exists())?;
     let is_of_devices = |path: &Path| path.starts_with("/dev") && !path.starts_with("/dev/shm");
@@ -66,7 +65,7 @@ pub fn read_disk(job: &DiskJob, take: &mut dyn FnMut(&[u8]) -> bool) -> SysResul
     }
     let written = (device.changes() != before).then(|| "it was written to while it was read".to_owned());
     let hole_bytes: u64 = holes.found.iter().map(|(_, len)| len).sum();
-    // The time of reading, so that no two versions look alike. Size 0 keeps the catalogue from trusting it.
+    // The time of reading, so that no two versions look alike. Size 0 keeps the files cache from trusting it.
     let stat = Stat { mtime: began, atime: began, nlink: 1, size: 0, ..device.stat };
     Ok(FileRead {
         holes: holes.found,
@@ -79,7 +78,7 @@ pub fn read_disk(job: &DiskJob, take: &mut dyn FnMut(&[u8]) -> bool) -> SysResul
     })
 }
 
-/// Says what may hold changes that are not on the device yet.
+/// Describes any use of the device that may hold unwritten changes.
 fn writable_use(device: &Device) -> SysResult<Option<String>> {
     let mounts = device.disk.mounts();
     for mount in mounts.iter().filter(|mount| mount.is_writable) {
@@ -114,7 +113,7 @@ fn read_in_order(device: &Device, take: &mut dyn FnMut(&[u8]) -> bool) -> SysRes
     let size = device.disk.size_bytes;
     let len_at = |offset: u64| (size - offset).min(PIECE_BYTES as u64) as usize;
     thread::scope(|scope| {
-        // Each reader has two buffers, which go to and fro, and reads every `READERS`th piece.
+        // Each reader has two buffers, which it exchanges with the consumer, and reads every `READERS`th piece.
         let start = |number: usize| {
             let ((give, filled), (give_back, empty)) = (bounded(2), bounded::<Aligned>(2));
             scope.spawn(move || {
@@ -146,8 +145,8 @@ fn read_in_order(device: &Device, take: &mut dyn FnMut(&[u8]) -> bool) -> SysRes
 /// Takes long runs of zeros out of a stream.
 struct Holes {
     found: Vec<(u64, u64)>,
-    /// So long that the holes of the whole device fit into its entry. Shorter runs are stored, which costs
-    /// little.
+    /// Minimum hole size, chosen so that all holes of the device fit into its entry. Shorter runs are stored, which
+    /// costs little.
     min_bytes: u64,
     position: u64,
     /// The zeros just before `position` that were not passed on.

@@ -15,7 +15,7 @@ use crate::sys::dir::Listed;
 use crate::sys::error::show_path;
 use crate::sys::stat::FileKind;
 
-/// Walks everything below `roots`, reports each entry to `see`, and returns the totals.
+/// Walks everything below `roots`, reports each entry to a callback, and returns the totals.
 pub fn dry_run(
     walk: &Walk<'_>,
     roots: RootNode,

@@ -12,7 +12,7 @@ use crate::sys::meta::owners::Owners;
 use crate::sys::meta::xattrs;
 use crate::sys::stat::{FileKind, Stat};
 
-/// Names of users and groups that were written into lines.
+/// Names of users and groups that were written into tree entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OwnerNames {
     pub users: BTreeMap<u32, Option<String>>,
@@ -29,7 +29,7 @@ pub struct EntryMaker {
 }
 
 impl EntryMaker {
-    /// Creates a maker; `with_atime` keeps access times.
+    /// Creates a builder; `with_atime` keeps access times.
     pub fn new(with_atime: bool) -> Self {
         Self { with_atime, owners: Owners::new(), names: OwnerNames::default(), systems: HashMap::new() }
     }

@@ -41,6 +41,6 @@ pub struct Frame<'c> {
 pub enum Linked {
     /// The file is being read through one link; these other links wait for the result.
     Waiting(Vec<(FileJob, Stat)>),
-    /// The file was read, and so many of its links have not been met yet.
+    /// The file was read, and this many of its links have not been seen yet.
     Read(Box<FileRead>, usize),
 }

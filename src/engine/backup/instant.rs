@@ -1,4 +1,4 @@
-//! Saves the files of one instant, with the shortest pause of their writers.
+//! Saves files as of one point in time, with the shortest pause of their writers.
 //!
 //! The sources are first read while they are written to, and whatever goes wrong there is ignored. Then the writers
 //! are paused for a last pass, which finds nearly everything unchanged. It only copies the rest (`copies`), so the
@@ -65,7 +65,7 @@ pub(super) fn take(
     result
 }
 
-/// Takes the mark of an instant from `attachments`, if `state` says that it was missed.
+/// Removes the point-in-time marker from `attachments` if `state` says that consistency was not achieved.
 pub(super) fn correct(attachments: &mut [Attachment], state: &State) {
     let Some(why) = &state.missed_instant else { return };
     for attachment in attachments {
@@ -73,7 +73,7 @@ pub(super) fn correct(attachments: &mut [Attachment], state: &State) {
     }
 }
 
-/// Returns the catalogue of the last live pass, if it could be written, and the notes of all of them.
+/// Returns the files cache of the last live pass, if it could be written, and the summary of all passes.
 fn read_live(pass: Pass<'_>, scratch: &Path) -> Result<(Option<Catalogue>, State), BackupError> {
     let (monitor, clock) = (Quiet(pass.context.monitor), pass.context.clock);
     let (context, path) = (Context { monitor: &monitor, ..*pass.context }, scratch.join("live.cat"));
@@ -108,7 +108,7 @@ fn read_paused(
     guard: &mut dyn FilesGuard,
     scratch: &Path,
 ) -> Result<ChunkList, BackupError> {
-    // The trees of changed directories then find room for their pack.
+    // Finish pending uploads first, so that the trees of changed directories need not wait for a free pack.
     pass.storer.settle()?;
     guard.before().map_err(|what| BackupError::Guard { what })?;
     let (mapped, mut resumed) = (guard.mapped_inodes(), None);

@@ -1,4 +1,4 @@
-//! Per-job state on this machine: the job's key, its lock, and the owner names for its catalogue.
+//! Per-job state on this machine: the job's key, its lock, and the owner names for its files cache.
 
 use std::path::{Path, PathBuf};
 

@@ -3,7 +3,7 @@
 //! The stages, each with bounded memory:
 //!
 //! - walkers list directories ahead ([`crate::sources::walk`]);
-//! - one assembler goes through them in order, compares them with the host's catalogue and hands out work
+//! - one assembler goes through them in order, compares them with the host's files cache and hands out work
 //!   ([`assemble`]);
 //! - workers read, cut, hash, deduplicate and compress ([`worker`], [`blocks`]);
 //! - packs are sealed as they fill, and stored in the background ([`storer`]);

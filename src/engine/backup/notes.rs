@@ -33,14 +33,14 @@ pub struct State {
     pub warnings: Vec<String>,
     /// The first of those warnings that are faults.
     pub first_faults: Vec<String>,
-    /// Files whose contents a dump has, and those of them that could not be read as one state.
+    /// Files that a dump covers, and those of them that could not be read consistently.
     pub dumped: Vec<Vec<u8>>,
     pub torn: Vec<Vec<u8>>,
     pub names: OwnerNames,
     /// Display paths of sources and mounted disks that could not be reached.
     pub missing: Vec<String>,
     pub live_servers: Vec<LiveServer>,
-    /// Why the files are not of one instant, although their writers were to be paused.
+    /// Why the files are not from one point in time, although their writers should have been paused.
     pub missed_instant: Option<String>,
     /// The number of files that kept changing while they were read.
     pub changing: u64,
@@ -105,7 +105,7 @@ impl<'a> Notes<'a> {
         self.state().dumped.extend(files);
     }
 
-    /// Records that the file `path` was not read as one state: a fault, unless a dump has its contents.
+    /// Records that the file `path` was not read consistently: a fault, unless a dump covers it.
     pub fn torn(&self, path: &[u8], what: &str) {
         if !self.state().dumped.iter().any(|dumped| dumped == path) {
             return self.fault(path, what);
@@ -184,7 +184,7 @@ impl<'a> Notes<'a> {
         }
     }
 
-    /// Shows how far the backup has come.
+    /// Reports the current path to the progress display.
     pub fn at(&self, dir: &[u8], name: &[u8]) {
         self.monitor.event(Event::Current(&show_path(&join(dir, name))));
     }
@@ -242,7 +242,7 @@ impl<'a> Notes<'a> {
         self.state().names = names;
     }
 
-    /// Makes the counts of a pass that has compared with the `earlier` one read as if it had compared with the last backup.
+    /// Adjusts this pass's counts, which are relative to the `earlier` pass, to be relative to the last backup.
     pub fn add_earlier_pass(&self, earlier: &State) {
         let state = &mut *self.state();
         let (own, first) = (&mut state.statistics, &earlier.statistics);

@@ -41,7 +41,7 @@ pub struct BackupOptions {
     pub tags: Vec<String>,
     /// Overrides the snapshot's time, which defaults to now.
     pub time: Option<Timestamp>,
-    /// Read every file, even if the catalogue says that it is unchanged.
+    /// Read every file, even if the files cache says that it is unchanged.
     pub force: bool,
     /// Metadata to ignore when looking for changes.
     pub leniency: Leniency,
@@ -57,7 +57,7 @@ pub struct BackupOptions {
 }
 
 impl BackupOptions {
-    /// The options that affect the contents of trees. Changing them invalidates the catalogue.
+    /// The options that affect the contents of trees. Changing them invalidates the files cache.
     pub fn fingerprint(&self) -> String {
         format!("atime={}", self.with_atime)
     }

@@ -1,7 +1,7 @@
 //! A pack that several workers fill together, on its way to the store.
 //!
-//! A worker needs the open pack only to reserve a place for its frame. It encrypts and writes on its own, and
-//! whoever is the last to do so hands the finished pack on.
+//! A worker needs the open pack only to reserve a range for its frame. It encrypts and writes on its own, and whoever
+//! is the last to do so hands the finished pack on.
 
 use std::sync::{Arc, OnceLock};
 
@@ -34,7 +34,7 @@ struct Shared {
     description: OnceLock<(PackRow, Directory)>,
 }
 
-/// A reserved place in a pack, with what belongs there.
+/// A reserved range in a pack, and the data to write there.
 pub struct Part<'a> {
     portion: Portion<'a>,
     shared: Arc<Shared>,
@@ -72,7 +72,7 @@ impl OpenPack {
         self.contents.frame_bytes()
     }
 
-    /// Ends the pack; the empty `ending` receives its directory and padding.
+    /// Closes the pack; the given empty buffer receives its directory and padding.
     pub fn close(self, ending: &mut Vec<u8>) -> Part<'_> {
         let frame_bytes = self.frame_bytes();
         let directory = self.contents.finish(ending);

@@ -65,7 +65,7 @@ impl<'k> Pieces<'k> {
         self
     }
 
-    /// Adds more of the stream, and passes complete pieces to `give`.
+    /// Adds more of the stream, and passes complete pieces to the callback.
     pub fn push(&mut self, more: &[u8], give: &mut dyn FnMut(Piece)) {
         for part in more.chunks(READ_BYTES) {
             self.data.extend_from_slice(part);
@@ -78,7 +78,7 @@ impl<'k> Pieces<'k> {
         &mut self.data
     }
 
-    /// Passes a piece to `give` if one is complete.
+    /// Passes a piece to the callback if one is complete.
     pub fn grown(&mut self, give: &mut dyn FnMut(Piece)) {
         self.cut(false);
         if let Some(end) = self.ends.last().filter(|end| **end >= self.target_bytes) {

@@ -1,8 +1,8 @@
-//! Finds the catalogue that a backup compares with when its sources are not those of any earlier backup.
+//! Finds the files cache that a backup compares with when its sources are not those of any earlier backup.
 //!
-//! Catalogues are named after their sources, so one source more would mean reading everything again. But a
-//! catalogue's records are found by path and checked by metadata, so any catalogue is safe to use. A job takes
-//! its own last one. Paths without a job take the one of their host that knows the most of them.
+//! Caches are named after their sources, so adding one source would mean reading everything again. But records are
+//! found by path and checked by metadata, so any cache is safe to use. A job uses its own latest cache. A backup
+//! without a job uses the host's cache that contains the most of its paths.
 
 use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
@@ -11,17 +11,17 @@ use std::path::{Path, PathBuf};
 use crate::backup::options::BackupOptions;
 use crate::sources::catalogue::{self, Catalogue, Lineage};
 
-/// How many sources are looked up in each catalogue.
+/// How many sources are looked up in each files cache.
 const SAMPLE: usize = 32;
 /// More sources than this come from a program, which will hardly name the same ones again.
 const TYPED_MAX: usize = 16;
 
-/// The catalogue of an earlier backup.
+/// The files cache of an earlier backup.
 pub struct Predecessor {
     pub catalogue: Catalogue,
     /// False if that backup had other sources.
     pub is_exact: bool,
-    /// Its file, if the new catalogue takes its place under another name.
+    /// Its file, if the new cache replaces it under another name.
     pub obsolete: Option<PathBuf>,
 }
 
@@ -29,7 +29,7 @@ pub fn lineage(options: &BackupOptions, sources: usize) -> Lineage {
     Lineage { host: options.host.clone(), job: options.job.clone(), sources }
 }
 
-/// The catalogue at `path`, or else the best one beside it for a backup of `sources`.
+/// The files cache at `path`, or else the best one beside it for a backup of `sources`.
 pub fn find(path: &Path, options: &BackupOptions, sources: &[PathBuf]) -> Option<Predecessor> {
     if let Some(catalogue) = Catalogue::open(path) {
         return Some(Predecessor { catalogue, is_exact: true, obsolete: None });

@@ -22,14 +22,14 @@ use crate::sys::mounts::Mounts;
 use crate::sys::quote;
 use crate::sys::stat::FileKind;
 
-/// The catalogue of the previous backup, and that of this one.
+/// The files caches of the previous backup and of this one.
 pub type Catalogues<'a> = (&'a Catalogue, &'a mut CatalogueWriter);
 
 /// Looks for destroyed contents, and marks the snapshot's statistics if it finds any.
 pub type Judge = Box<dyn FnOnce(&mut Snapshot, Option<Catalogues<'_>>) + Send + Sync>;
 
 pub struct Resolved {
-    /// Asked before the snapshot is written, which keeps the answer.
+    /// Called before the snapshot is written; its result is stored in the snapshot.
     pub judge: Option<Judge>,
     /// Where the walk begins; `None` for a stream.
     pub roots: Option<RootNode>,
@@ -92,7 +92,7 @@ impl Resolved {
         Self { guard: Some(guard), is_frozen: true, ..self }
     }
 
-    /// Reads the files first, and calls `guard` only around a last look at those that have changed since.
+    /// Reads the files first, and calls `guard` only around a final pass over those that have changed since.
     pub fn at_one_instant(self, guard: Box<dyn FilesGuard>) -> Self {
         Self { guard: Some(guard), is_instant: true, ..self }
     }

@@ -72,7 +72,7 @@ pub struct FileRead {
 }
 
 impl FileRead {
-    /// A read of all `size` bytes, without attributes, holes or doubts.
+    /// A read of all `size` bytes, without attributes, holes or faults.
     pub fn whole(stat: Stat, size: u64) -> Self {
         Self {
             stat,
@@ -116,7 +116,7 @@ pub trait Sink {
     fn grown(&mut self, len: usize) -> bool;
 }
 
-/// Shows each part to a function, and keeps none.
+/// Passes each buffer to a callback, then clears it.
 struct Passing<F>(Vec<u8>, F);
 
 impl<F: FnMut(&[u8]) -> bool> Sink for Passing<F> {
@@ -153,7 +153,7 @@ impl Sink for Counting<'_> {
     }
 }
 
-/// Reads the file `name` in `folder` into `sink`, for as long as that wants more.
+/// Reads the file `name` in `folder` into `sink`, until the sink stops it.
 ///
 /// To save time, a file that seems idle gets a checksum only if `is_retry` is set. Without a checksum, growth
 /// counts as a change.
@@ -246,7 +246,7 @@ pub fn read_idle(folder: &Folder, name: &[u8], listed: &Stat, buffer: &mut Vec<u
     })
 }
 
-/// Whether the file was written so lately that its times may not show the next write.
+/// Whether the file was written so recently that its timestamps may not show the next write.
 fn is_recent(stat: &Stat) -> bool {
     SystemClock.now().seconds.abs_diff(stat.mtime.seconds) < UNSEEN_SECONDS
 }

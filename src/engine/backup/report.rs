@@ -18,7 +18,7 @@ pub struct BackupReport {
     pub snapshot: SnapshotId,
     pub host: String,
     pub time: Timestamp,
-    /// The previous snapshot, if its catalogue was used to skip unchanged files.
+    /// The previous snapshot, if its files cache was used to skip unchanged files.
     pub parent: Option<SnapshotId>,
     #[serde(flatten)]
     pub statistics: Statistics,

@@ -1,4 +1,4 @@
-//! Starts a backup over when a garbage collection has overtaken it.
+//! Restarts a backup that a concurrent garbage collection has invalidated.
 
 use crate::backup::Context;
 use crate::backup::error::BackupError;
@@ -7,9 +7,8 @@ use crate::backup::report::BackupReport;
 use crate::base::monitor::Event;
 use crate::repo::snapshot::session;
 
-/// Repeats `attempt`, which prepares the sources and calls `run::backup`, until its snapshot is valid. A
-/// stream that cannot be read again is not repeated. An error of the preparation, the outer one, ends the
-/// attempts.
+/// Repeats `attempt`, which prepares the sources and calls `run::backup`, until its snapshot is valid. A stream that
+/// cannot be read again is not repeated. A preparation error (the outer `Err`) is not retried.
 pub fn until_valid<E: From<BackupError>>(
     options: &BackupOptions,
     context: &Context<'_>,

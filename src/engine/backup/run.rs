@@ -81,7 +81,7 @@ pub fn backup(
         run.commit_ready(&resolved, started, root, &state, old.as_ref().and_then(|d| d.snapshot));
     snapshot.attachments = attached.records;
     if let Some(judge) = resolved.judge.take() {
-        // A catalogue tells what the files were even if its lines could not be copied.
+        // The previous files cache describes the old files even if its entries could not be reused.
         let before = predecessor::find(&catalogue_path, options, &resolved.source_paths());
         judge(&mut snapshot, before.as_ref().map(|before| &before.catalogue).zip(catalogue.as_mut()));
     }
@@ -195,7 +195,7 @@ struct Taken {
     attached: Attached,
     catalogue: Option<CatalogueWriter>,
     old: Option<Description>,
-    /// True if no earlier backup had these very sources.
+    /// True if no earlier backup had exactly these sources.
     is_first: bool,
 }
 
@@ -325,7 +325,7 @@ impl Run<'_> {
         Ok(Taken { root, attached: Attached::default(), catalogue: Some(catalogue), old, is_first })
     }
 
-    /// True if the previous backup's catalogue is still valid.
+    /// True if the previous backup's files cache is still valid.
     fn is_usable(&self, old: &Description) -> bool {
         let owners = Owners::new();
         let same =

@@ -77,7 +77,7 @@ struct Durable {
 }
 
 impl<'a> Storer<'a> {
-    /// Creates the storer for one session; `level` is the zstd level.
+    /// Creates the uploader for one session; `level` is the zstd level.
     pub fn new(
         repository: &'a IndexedRepository,
         session: &'a Session,
@@ -263,7 +263,7 @@ impl<'a> Storer<'a> {
         self.finish_watched(&Silent, Next::Nothing)
     }
 
-    /// Like `finish`, and tells `monitor` how far the uploads have come.
+    /// Like `finish`, and reports upload progress to `monitor`.
     pub fn finish_watched(&self, monitor: &dyn Monitor, next: Next) -> Result<(), BackupError> {
         let kinds = [ChunkKind::Data, ChunkKind::Meta];
         let report = || {

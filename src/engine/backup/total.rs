@@ -1,8 +1,8 @@
-//! Finds out how much a backup has to go through, so that its progress can be shown as a share.
+//! Estimates the total size of a backup, so that progress can be shown as a percentage.
 //!
-//! The backup's own walk keeps just ahead of the reading, so it knows the total only at the end. A second
-//! walk, which reads no contents, runs beside it. It starts late and only if somebody watches, so that short
-//! and scheduled backups pay nothing.
+//! The backup's own walk keeps just ahead of the reading, so it knows the total only at the end. A second walk, which
+//! reads no contents, runs concurrently. It starts after a delay, and only if progress is displayed, so that short and
+//! scheduled backups pay nothing.
 
 use std::thread;
 use std::time::Duration;
@@ -17,19 +17,19 @@ use crate::sources::catalogue::Leniency;
 use crate::sources::root::RootNode;
 use crate::sources::walk::Walk;
 
-/// How long a backup runs before its total is looked for.
+/// How long a backup runs before the estimate starts.
 const DELAY: Duration = Duration::from_millis(500);
-/// The share of the process's descriptors that the second walk reckons with; the backup needs the rest.
+/// The file descriptor budget of the second walk; the backup needs the rest.
 const DESCRIPTORS: u64 = 16;
 
-/// Runs `back_up`, and tells `monitor` the total of `roots` if that is found in time.
+/// Runs `back_up`, and reports the total of `roots` to `monitor` if it is computed in time.
 pub fn beside<T>(
     resolved: &Resolved,
     roots: &RootNode,
     monitor: &dyn Monitor,
     back_up: impl FnOnce() -> T,
 ) -> T {
-    // Dumps are no part of the total, so the count starts again.
+    // Dumps are not part of the total, so the count starts again.
     monitor.event(Event::Stage("backing up"));
     if !monitor.is_watched() {
         return back_up();

@@ -41,12 +41,12 @@ pub struct EntrySlot<'c> {
     pub state: EntryState<'c>,
 }
 
-/// The entries of a directory, numbered as they came. Those of a large one are encoded while it is walked, so
-/// that only their lines take up memory.
+/// The entries of a directory, numbered in arrival order. Those of a large one are encoded while it is walked, so that
+/// only their lines take up memory.
 #[derive(Debug, Default)]
 pub struct Slots<'c> {
     lines: Lines,
-    /// The number of entries in `lines`, with those that have none.
+    /// The number of entries in `lines`, including those that produced no line.
     encoded: usize,
     open: Vec<EntrySlot<'c>>,
     /// True if entries may come out of order, so that none can be encoded before the last.
@@ -94,7 +94,7 @@ impl<'c> Slots<'c> {
         self.open.len() >= 8 * ENCODE_EVERY
     }
 
-    /// Encodes the entries before the first pending one. They can no longer be looked at.
+    /// Encodes the entries before the first pending one. They can no longer be accessed.
     pub fn encode_finished(&mut self) -> Result<(), TreeError> {
         let count = self.open.iter().take_while(|slot| !matches!(slot.state, EntryState::Pending)).count();
         self.encoded += count;

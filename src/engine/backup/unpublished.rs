@@ -1,11 +1,11 @@
 //! Lets the next run use the packs of one that was killed.
 //!
-//! A pack counts only once a segment describes it, and a segment for each pack would fill the index with small
-//! objects. So before a pack is uploaded, its rows are noted in the cache, sealed and signed like a segment.
-//! The next run publishes the notes of those packs that have arrived, before it begins its own session. To a
-//! collector that is a slow writer's late segment, which the protocol allows for (FORMAT.md §11).
+//! A pack counts only once a segment describes it, and a segment for each pack would fill the index with small objects.
+//! So before a pack is uploaded, its rows are recorded in the cache, sealed and signed like a segment. The next run
+//! publishes the records of the packs that were stored, before it begins its own session. To garbage collection this
+//! looks like a slow writer's late segment, which the protocol allows (FORMAT.md §11).
 //!
-//! Nothing here can fail a run: without a note, the pack is sent again.
+//! Nothing here can fail a run: without a record, the pack is sent again.
 
 use std::collections::HashMap;
 use std::fs::{self, DirBuilder, File};
@@ -26,10 +26,10 @@ use crate::store::key::Key;
 
 /// The folder in the cache, with one folder for each session.
 const FOLDER: &str = "unpublished";
-/// A smaller pack is sent again sooner than it is looked for.
+/// Smaller packs are quicker to upload again than to look up.
 const PACK_MIN_BYTES: u64 = 1 << 20;
 
-/// The notes of one session.
+/// The records of one session's unpublished packs.
 pub struct Unpublished<'a> {
     repository: &'a Repository,
     session: &'a Session,
@@ -44,7 +44,7 @@ impl<'a> Unpublished<'a> {
         Self { repository, session, dir, lock: OnceLock::new() }
     }
 
-    /// Notes a pack that is about to be uploaded.
+    /// Records a pack that is about to be uploaded.
     pub fn note(&self, pack: PackRow, directory: &Directory) {
         let make = || DirBuilder::new().recursive(true).mode(0o700).create(&self.dir).ok();
         if pack.sealed_len < PACK_MIN_BYTES
@@ -63,7 +63,7 @@ impl<'a> Unpublished<'a> {
         }
     }
 
-    /// Removes the note of a pack that a segment now describes.
+    /// Removes the record of a pack that a segment now describes.
     pub fn published(&self, pack: &PackName) {
         if self.lock.get().is_some() {
             let _ = fs::remove_file(self.dir.join(pack.to_string()));
@@ -96,7 +96,7 @@ pub fn publish(repository: &Repository, host: &str, now: Timestamp) {
     }
 }
 
-/// `None` if the store has failed, so that the notes are still needed.
+/// `None` if the store has failed, so that the records are still needed.
 fn publish_notes(repository: &Repository, dir: &Path, host: &str, now: Timestamp) -> Option<()> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let is_own = |note: &Segment| {
@@ -106,7 +106,7 @@ fn publish_notes(repository: &Repository, dir: &Path, host: &str, now: Timestamp
     let notes = fs::read_dir(dir).ok()?.flatten().filter_map(|entry| fs::read(entry.path()).ok());
     let notes = notes.filter_map(|note| segment::decode_segment(keyring.index_identities(), &note).ok());
     let (mut rows, mut listings) = (SegmentRows::default(), HashMap::new());
-    // A writer may list packs, but not look at one.
+    // A writer may list packs, but not stat one.
     let mut size_of = |key: &Key| {
         let folder = format!("{}/", key.split().0);
         if !listings.contains_key(&folder) {
@@ -122,7 +122,8 @@ fn publish_notes(repository: &Repository, dir: &Path, host: &str, now: Timestamp
             && is_whole
             && size_of(side)?.is_none()
         {
-            // A writer that may not read the pack to make up for its side file stores the chunks again.
+            // The missing sidecar is rebuilt from the pack. A writer that may not read the pack stores the chunks
+            // again.
             is_whole =
                 client.get_bounded(&key, pack.sealed_len).map(|body| client.add_side(&key, &body)).is_ok();
         }

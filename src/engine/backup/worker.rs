@@ -39,7 +39,7 @@ pub struct FileJob {
     pub slot: Slot,
     pub dir: Arc<Folder>,
     pub name: Vec<u8>,
-    /// Its metadata when the walk met it, if it is small and is read from there.
+    /// Its metadata from the walk, if the file is small and is read in place.
     pub listed: Option<Stat>,
     /// Whether the file system's ctime is unreliable.
     pub ignore_ctime: bool,
@@ -63,7 +63,7 @@ pub enum Job<'c> {
 
 pub enum Done {
     File(Slot, Result<Box<FileRead>, SysError>),
-    /// The files of a batch. Answering for each would wake the assembler as often.
+    /// The files of a batch. One message for all, so that the assembler is not woken for each file.
     Batch(Vec<(Slot, Result<Box<FileRead>, SysError>)>),
     Tree(Encoded),
     /// The backup cannot continue.

@@ -1,22 +1,22 @@
 //! How much memory the process may use, and the share of each part that grows with the data.
 //!
-//! Whatever buffers, caches or collects asks here, so that one limit holds for all of them together. The
-//! shares of a backup stay within a limit of 128 MiB or more, and so do those of a restore. Each also has a maximum, beyond which
-//! more memory gains nothing. Less memory costs requests and time, never correctness.
+//! All buffers, caches and collections are sized here, so that one limit covers them together. The shares of a backup
+//! stay within a limit of 128 MiB or more, and so do those of a restore. Each also has a maximum, beyond which more
+//! memory gains nothing. Less memory costs requests and time, never correctness.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::base::limits;
 
-/// Lower limits count as this. Two workers alone may take more than it leaves them.
+/// Lower limits are raised to this. Even so, two workers alone may exceed their share of it.
 const LIMIT_MIN_BYTES: u64 = 64 << 20;
 /// The program's code, its stacks and its small allocations.
 const PROGRAM_BYTES: u64 = 40 << 20;
-/// What a thread holds that compresses or decompresses: blocks, frames and zstd's tables.
+/// Memory of one compression or decompression thread: blocks, frames and zstd's tables.
 const WORKER_BYTES: u64 = 12 << 20;
-/// What such a thread holds at the highest levels of zstd.
+/// Memory of such a thread at the highest zstd levels.
 const LARGE_WORKER_BYTES: u64 = 96 << 20;
-/// What a chunk costs from its claim until its segment is stored.
+/// Memory per chunk, from when it is claimed until its segment is stored.
 const UNPUBLISHED_CHUNK_BYTES: u64 = 256;
 
 static LIMIT_BYTES: AtomicU64 = AtomicU64::new(u64::MAX);
@@ -49,7 +49,7 @@ impl Budget {
         self.0 < 512 << 20
     }
 
-    /// One of `parts` equal shares of what the program itself leaves, and at most `max`.
+    /// The limit minus `PROGRAM_BYTES`, divided by `parts` and capped at `max`.
     fn share(self, parts: u64, max: usize) -> usize {
         usize::try_from((self.0 - PROGRAM_BYTES) / parts).unwrap_or(usize::MAX).min(max)
     }
@@ -69,7 +69,7 @@ impl Budget {
         self.share(5, 128 << 20)
     }
 
-    /// The size of a pack that is put together in memory. Up to five are there at once.
+    /// The size of a pack that is assembled in memory. Up to five exist at once.
     pub fn pack_bytes(self) -> usize {
         self.share(12, limits::PACK_TARGET_BYTES)
     }
@@ -89,7 +89,7 @@ impl Budget {
         self.share(8, 32 << 20)
     }
 
-    /// Contents that are on their way from a remote store.
+    /// File data in flight from a remote store.
     pub fn fetch_bytes(self) -> usize {
         self.share(3, 128 << 20)
     }
@@ -104,12 +104,12 @@ impl Budget {
         self.share(4, 128 << 20)
     }
 
-    /// Buffers that wait to be used again.
+    /// Idle buffers in the pool.
     pub fn idle_bytes(self) -> usize {
         self.share(6, 128 << 20)
     }
 
-    /// One table with a row for each file; a larger one moves to the disk.
+    /// One table with a row for each file; a larger one spills to disk.
     pub fn table_bytes(self) -> usize {
         self.share(24, usize::MAX)
     }

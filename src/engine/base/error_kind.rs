@@ -22,7 +22,7 @@ pub enum ErrorKind {
     NoRepository,
     /// Another run of the same job is in progress.
     Busy,
-    /// A passphrase or identity is wrong or missing, or its role has too few rights.
+    /// A passphrase or identity is wrong or missing, or its role lacks the permission.
     Key,
     /// A person has to act first.
     Waiting,

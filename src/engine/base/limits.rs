@@ -3,9 +3,9 @@
 //! Limits come in pairs: what a writer aims for, and what a reader accepts. A reader's limit is part of the
 //! format (docs/FORMAT.md); a writer's target may change with any release.
 
-/// Target size of a block as it is stored, and the least of its plaintext. benches/README.md has the figures.
+/// Target stored size of a block, and the minimum target for its plaintext. benches/README.md has the figures.
 pub const BLOCK_TARGET_BYTES: usize = 1 << 20;
-/// Target size of the plaintext of contents that shrink to a quarter or less.
+/// Target plaintext size of a block whose data compresses to a quarter or less.
 pub const BLOCK_TARGET_MAX_BYTES: usize = 4 << 20;
 /// Maximum plaintext size of a block, with room for a nearly full block plus the largest chunk.
 pub const BLOCK_MAX_BYTES: usize = 16 << 20;

@@ -1,7 +1,7 @@
-//! A cache of limited weight that drops what was used least recently.
+//! A size-limited cache that evicts the least recently used entry.
 //!
-//! The heaviest value does not count against the limit. Otherwise one directory of a million entries, or the
-//! chunk list of one disk, would be dropped and read again for every request.
+//! The largest value does not count against the limit. Otherwise one directory of a million entries, or the chunk list
+//! of one disk, would be dropped and read again for every request.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;

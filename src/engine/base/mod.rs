@@ -1,4 +1,4 @@
-//! Basic types for all other floors: ids, sizes, limits, time, secrets, the monitor trait.
+//! Basic types for all other layers: ids, sizes, limits, time, secrets, the monitor trait.
 //!
 //! Nothing here does input or output, or knows a file format.
 

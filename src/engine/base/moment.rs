@@ -20,14 +20,14 @@ pub struct Moment {
 
 /// Parses `DAY`, `DAY TIME`, `TIME`, `N hours ago`, or a time with its offset, as RFC 3339 or PostgreSQL write it.
 ///
-/// A day is `2026-12-01`, `today`, `yesterday`, `last tuesday` (the one before today), `3 days ago` or
-/// `2 weeks ago`; a time is `06:00`, `06:00:30` or `06:00:30.25`. A time alone is the last at which the clock
-/// showed it. One that the clock shows twice, when it is set back, is refused.
+/// A day is `2026-12-01`, `today`, `yesterday`, `last tuesday` (the one before today), `3 days ago` or `2 weeks ago`; a
+/// time is `06:00`, `06:00:30` or `06:00:30.25`. A time without a day means its most recent occurrence. A time that is
+/// ambiguous because clocks are set back is rejected.
 pub fn parse(text: &str, now: Timestamp) -> Result<Moment, String> {
     parse_with(text, now, only)
 }
 
-/// Like `parse`, for a label or a filter: of a time that the clock shows twice, the first is meant.
+/// Like `parse`, for a label or a filter: an ambiguous time means its first occurrence.
 pub fn parse_loosely(text: &str, now: Timestamp) -> Result<Moment, String> {
     parse_with(text, now, local)
 }
@@ -145,7 +145,7 @@ fn local(time: NaiveDateTime) -> Result<i64, String> {
         .ok_or_else(|| format!("{time} does not exist in this time zone: the clocks are set forward then"))
 }
 
-/// Like `local`, unless the clock shows `time` twice.
+/// Like `local`, but rejects an ambiguous `time`.
 fn only(time: NaiveDateTime) -> Result<i64, String> {
     match instants_in(&Local, time)[..] {
         [first, second] => Err(format!(

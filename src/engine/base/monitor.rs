@@ -29,7 +29,7 @@ pub enum Event<'a> {
 pub enum Local {
     /// For indexes, which can be recreated.
     Cache,
-    /// For fingerprints, catalogues and journals, which should be kept.
+    /// For fingerprints, files caches and journals, which should be kept.
     State,
 }
 
@@ -37,7 +37,7 @@ pub enum Local {
 pub trait Monitor: Send + Sync {
     fn event(&self, event: Event<'_>);
 
-    /// Whether somebody looks at the progress, so that it is worth extra work to find a total.
+    /// Whether progress is displayed, which justifies extra work to compute a total.
     fn is_watched(&self) -> bool {
         false
     }

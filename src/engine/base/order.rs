@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-/// The indices of `things` in dependency order, or the ids of a cycle. Unknown ids are ignored.
+/// The indices of the items in dependency order, or the ids of a cycle. Unknown ids are ignored.
 pub fn by_need<'a, T, N: IntoIterator<Item = &'a str>>(
     things: &'a [T],
     id: impl Fn(&'a T) -> &'a str,

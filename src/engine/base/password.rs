@@ -1,4 +1,4 @@
-//! Keeps a password that was written into an address, `SCHEME://USER:PASSWORD@HOST`, out of messages.
+//! Redacts the password in a URL, `SCHEME://USER:PASSWORD@HOST`, for messages.
 
 use std::ops::Range;
 

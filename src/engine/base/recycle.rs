@@ -70,8 +70,8 @@ pub fn give(buffer: Vec<u8>) {
 
 /// Empties `buffer` and fills it up to the next page, with room for `bytes` more; returns its length.
 ///
-/// Large allocations begin 16 bytes into a page. Some processors (AMD's Zen 3) copy several times slower to a
-/// place a few bytes further into its page than the source is, such as from the page cache to such a buffer.
+/// Large allocations begin 16 bytes into a page. Some processors (AMD's Zen 3) copy several times slower if the
+/// destination's page offset is a few bytes above the source's, as in a copy from the page cache to such a buffer.
 pub fn align(buffer: &mut Vec<u8>, bytes: usize) -> usize {
     buffer.clear();
     buffer.reserve(PAGE_BYTES + bytes);

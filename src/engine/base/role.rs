@@ -1,13 +1,13 @@
-//! The three roles and their rights.
+//! The three roles and their permissions.
 //!
-//! A role is not a setting: it follows from the keys in a slot. Each role has all rights of the one before,
-//! so `have >= need` is the whole check.
+//! A role is not a setting: it follows from the keys in a slot. Each role has all permissions of the one before, so
+//! `have >= need` is the whole check.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The rights of a key slot's holder.
+/// The permissions that a key slot grants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {

@@ -1,4 +1,4 @@
-//! Text as people save it: the one decoder for every file that a person writes, copies or pastes.
+//! Normalises encodings and line endings: the one decoder for every file that a user writes, copies or pastes.
 //!
 //! Editors add byte order marks, PowerShell writes UTF-16, and Windows ends lines with CRLF, also inside a
 //! multi-line script, where the shell takes the CR for part of a file name. All of that is undone here, so
@@ -37,7 +37,7 @@ pub fn text(saved: &[u8]) -> Result<String, NotText> {
 pub fn bytes(saved: &[u8]) -> Result<Zeroizing<Vec<u8>>, NotText> {
     let mut plain = match saved {
         [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => return Err(NotText::Utf32),
-        // Without a mark, UTF-16 shows in the zero halves of its first two characters.
+        // Without a BOM, UTF-16 is detected by the zero bytes in its first two characters.
         [0xff, 0xfe, ..] | [1..=255, 0, 1..=255, 0, ..] => utf16(units(saved, u16::from_le_bytes))?,
         [0xfe, 0xff, ..] | [0, 1..=255, 0, 1..=255, ..] => utf16(units(saved, u16::from_be_bytes))?,
         _ => Zeroizing::new(saved.to_vec()),
@@ -65,8 +65,8 @@ pub fn is_same(one: &[u8], other: &[u8]) -> bool {
 
 /// The first line of `saved`, with all its spaces; what follows it need not be text.
 ///
-/// Repositories are sealed with the result, so it must never change. That is why only a byte order mark
-/// makes it UTF-16.
+/// The result is used as a repository's passphrase, so this decoding must never change. That is why UTF-16 is only
+/// detected by its byte order mark.
 pub fn secret(saved: &[u8]) -> Result<SecretText, NotText> {
     let first = |unit| utf16(units(&saved[2..], unit).take_while(|unit| *unit != u16::from(b'\n')));
     let line = match saved {
@@ -80,7 +80,7 @@ pub fn secret(saved: &[u8]) -> Result<SecretText, NotText> {
     let line = str::from_utf8(&line).map_err(|_| NotText::Line { line: 1 })?;
     let line = line.strip_suffix('\r').unwrap_or(line);
     let secret = SecretText::new(line.to_owned());
-    // The first release took the mark for part of the line.
+    // The first release treated the BOM as part of the line.
     let marked = saved.starts_with(MARK).then(|| Zeroizing::new(["\u{feff}", line].concat()));
     Ok(match marked {
         Some(marked) => secret.formerly(&marked),

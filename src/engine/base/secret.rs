@@ -35,7 +35,7 @@ impl fmt::Debug for Secret32 {
 #[derive(Clone)]
 pub struct SecretText {
     text: Zeroizing<String>,
-    /// What the first release made of the same input, if that differs.
+    /// How the first release decoded the same input, if that differs.
     former: Option<Zeroizing<String>>,
 }
 
@@ -44,13 +44,13 @@ impl SecretText {
         Self { text: Zeroizing::new(text), former: None }
     }
 
-    /// Notes that the first release read the same input as `former`.
+    /// Records how the first release decoded the same input.
     #[must_use]
     pub fn formerly(self, former: &str) -> Self {
         Self { former: (former != self.expose()).then(|| Zeroizing::new(former.to_owned())), ..self }
     }
 
-    /// What else a key slot may be sealed with by somebody who gave this input.
+    /// Other passphrases that the same input may have produced when a key slot was created.
     pub fn other_readings(&self) -> impl Iterator<Item = Self> {
         self.former
             .as_ref()

@@ -1,4 +1,4 @@
-//! Changes that failed without stopping the work, such as a note that was not saved or a mode that was not set.
+//! Deferred warnings about non-fatal failures, such as a state file that was not saved or a mode that was not set.
 //!
 //! They happen in destructors and deep inside stores, where no error can be returned. The command line prints
 //! them as warnings when the command ends. An error may be dropped instead only if it costs nothing but time,
@@ -13,7 +13,7 @@ use crate::base::error_kind::chain;
 /// The first cause of each consequence.
 static NOTED: Mutex<BTreeMap<&'static str, String>> = Mutex::new(BTreeMap::new());
 
-/// If `result` is an error, notes it with its `consequence` for the user.
+/// If `result` is an error, records it with its `consequence` for the user.
 pub fn note<T>(result: Result<T, impl Error + 'static>, consequence: &'static str) {
     if let Err(error) = result {
         NOTED
@@ -24,7 +24,7 @@ pub fn note<T>(result: Result<T, impl Error + 'static>, consequence: &'static st
     }
 }
 
-/// One sentence for each consequence that was noted since the last call.
+/// One sentence for each consequence that was recorded since the last call.
 pub fn take() -> Vec<String> {
     let noted = std::mem::take(&mut *NOTED.lock().unwrap_or_else(PoisonError::into_inner));
     noted.into_iter().map(|(consequence, cause)| format!("{cause}; {consequence}")).collect()

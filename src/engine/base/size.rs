@@ -34,7 +34,7 @@ pub fn parse(text: &str) -> Result<u64, String> {
     Ok(bytes)
 }
 
-/// A size for people: `512 B`, `1.5 GiB`.
+/// A human-readable size: `512 B`, `1.5 GiB`.
 pub fn shown(bytes: u64) -> String {
     const UNITS: [&str; 6] = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
     if bytes < 1024 {

@@ -1,4 +1,4 @@
-//! Streams chosen entries of a directory as a tar or zip archive that is either whole or broken off.
+//! Streams chosen entries of a directory as a tar or zip archive that is either complete or visibly truncated.
 //!
 //! `dump` fills what is lost with zeros, and has an exit status to say so. Whoever gets one of these archives
 //! sees nothing but the archive, so the first damage ends it, without the records that would complete it.
@@ -26,7 +26,7 @@ use crate::repo::tree::lookup::show;
 use crate::repo::tree::sqlite::main_of;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 
-/// The most gaps that a survey names; all are counted.
+/// Maximum number of omissions listed by name; all are counted.
 const NAMED_MAX: usize = 100;
 pub const SAVED_IN_PART: &str = "this backup was not set up to save all of it";
 
@@ -196,7 +196,7 @@ trait Packer {
 
 struct Tar<'a> {
     out: &'a mut dyn Write,
-    /// What is due after the current member.
+    /// The padding to write after the current member.
     padding_bytes: u64,
 }
 

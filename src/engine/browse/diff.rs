@@ -82,7 +82,7 @@ pub struct DiffOptions {
     pub is_brief: bool,
 }
 
-/// Compares `path` in `old` with `path` in `new`, and calls `see` for each difference, in order.
+/// Compares `path` in `old` with `path` in `new`, and calls the callback for each difference, in order.
 pub fn diff_snapshots(
     reading: &Reading<'_>,
     old: &Snapshot,
@@ -136,7 +136,7 @@ pub(super) fn find(
     }
 }
 
-/// An entry of the new side, with its place if it is live.
+/// An entry of the new side, with its location if it is live.
 type New = (Entry, Option<LiveEntry>);
 type Children<T> = std::iter::Peekable<std::vec::IntoIter<T>>;
 

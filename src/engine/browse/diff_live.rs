@@ -34,7 +34,7 @@ pub enum Live {
     Whole,
 }
 
-/// Compares `path` in `old` with the live entry at `place`, and calls `see` for each difference, in order.
+/// Compares `path` in `old` with the live entry at `place`, and calls the callback for each difference, in order.
 pub fn diff_live(
     reading: &Reading<'_>,
     old: &Snapshot,
@@ -99,7 +99,7 @@ pub fn diff_live(
         // A directory that the user names may be reached through a link.
         let new = LiveEntry::at(reading, &place, was_dir && top == asked, ticket);
         match (old, new) {
-            // Another place is compared by its contents alone.
+            // A different path is compared by its contents alone.
             (Some(old), Some((_, LiveEntry { next: Next::Enter(ticket), .. })))
                 if was_dir && !is_in_place =>
             {
@@ -138,7 +138,7 @@ fn sources_of(snapshot: &Snapshot) -> Vec<PathBuf> {
     sources
 }
 
-/// Where the comparison of `asked` begins: at the outermost sources below it, if it only leads to them.
+/// Where the comparison of `asked` begins: at the outermost sources below it, if it is only an ancestor of sources.
 fn tops(asked: &Path, sources: &[PathBuf]) -> Vec<PathBuf> {
     let mut below: Vec<PathBuf> =
         sources.iter().filter(|source| source.starts_with(asked)).cloned().collect();

@@ -197,7 +197,7 @@ fn line_len(text: &[u8]) -> Option<usize> {
 pub struct Entries<'r> {
     directory: Directory<'r>,
     due: usize,
-    /// The first of the parts that were skipped just before `due`.
+    /// The first of the parts that were skipped just before the next one.
     unread: usize,
     ready: std::vec::IntoIter<Entry>,
     last_name: Vec<u8>,
@@ -255,7 +255,7 @@ pub fn differing(
     trees: [&ChunkList; 2],
 ) -> Result<[Vec<Entry>; 2], BrowseError> {
     let sides = [Directory::open(reading, path, trees[0])?, Directory::open(reading, path, trees[1])?];
-    // With a chunk that occurs twice, equal joints could make different lines.
+    // With a chunk that occurs twice, parts with equal ids could have different lines.
     let repeats = sides.iter().any(|side| side.ids.iter().collect::<HashSet<_>>().len() < side.ids.len());
     let joints: [HashSet<Joint>; 2] =
         sides.each_ref().map(|side| (0..side.ids.len()).map(|part| side.joint(part)).collect());

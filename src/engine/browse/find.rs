@@ -44,7 +44,7 @@ pub struct FindOptions {
     pub smaller: Option<u64>,
     /// The directory to search; defaults to the root.
     pub below: SnapPath,
-    /// Skip what an earlier one of the snapshots has unchanged at the same path, where that saves reading.
+    /// Skip entries that are unchanged from an earlier snapshot at the same path, if that saves reads.
     pub skips_repeats: bool,
 }
 
@@ -150,7 +150,7 @@ pub fn containing(typed: &str) -> Vec<String> {
     look_alikes(typed).into_iter().chain([typed.to_owned()]).map(pattern).collect()
 }
 
-/// Calls `see` for every matching entry of `snapshots`.
+/// Calls the callback for every matching entry of `snapshots`.
 pub fn find(
     reading: &Reading<'_>,
     snapshots: &[Snapshot],

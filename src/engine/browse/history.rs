@@ -1,7 +1,7 @@
 //! The versions of one path: where its contents changed from one snapshot to the next.
 //!
-//! Each host has one line of versions, whichever jobs saved the path. A job that never had the path says
-//! nothing about it, so only one that had it can show that it is gone.
+//! Each host has one sequence of versions, whichever jobs saved the path. A job that never had the path says nothing
+//! about it, so only one that had it can show that it is gone.
 
 use std::collections::{BTreeMap, HashSet};
 use std::ffi::OsStr;
@@ -168,7 +168,7 @@ fn add(
     }
 }
 
-/// True if both have the same contents. An incomplete reading is a version of its own.
+/// True if both have the same contents. An incompletely read file is a version of its own.
 fn is_same(old: &Entry, new: &Entry) -> bool {
     (old.kind, old.size, &old.chunks, &old.holes) == (new.kind, new.size, &new.chunks, &new.holes)
         && (&old.target, old.device) == (&new.target, new.device)
@@ -176,7 +176,7 @@ fn is_same(old: &Entry, new: &Entry) -> bool {
 }
 
 /// Compares an imported entry with another. Imports record less about the entries of a directory, and find other holes,
-/// so that equal files are cut differently; for those, size and time have to do.
+/// so that equal files are chunked differently; such files are compared by size and time.
 fn is_alike(reading: &Reading<'_>, old: &Entry, new: &Entry) -> bool {
     let mut pending = vec![(old.clone(), new.clone())];
     while let Some((old, new)) = pending.pop() {

@@ -8,8 +8,8 @@ use crate::browse::walk::{Step, TolerantVisitor, Unreadable, look_up, walk_below
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{Entry, EntryKind};
 
-/// Calls `see` for each entry of the directory `path` in name order, descending if `is_recursive`. If `path`
-/// is a file, lists only that file. Returns the directories that could not be read.
+/// Calls the callback for each entry of the directory `path` in name order, descending if `is_recursive`. If `path` is
+/// a file, lists only that file. Returns the directories that could not be read.
 pub fn list(
     reading: &Reading<'_>,
     snapshot: &Snapshot,

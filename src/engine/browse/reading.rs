@@ -36,7 +36,8 @@ impl Reading<'_> {
     pub fn with_roots_ahead<'s>(&self, snapshots: &'s [Snapshot]) -> impl Iterator<Item = &'s Snapshot> {
         snapshots.chunks(ROOTS_AHEAD).flat_map(|some| {
             let roots = first_roots(some);
-            // A partial index has to learn their places first. The read that needs a root reports what is wrong with it.
+            // A partial index has to look up their locations first. The read that needs a root reports what is wrong
+            // with it.
             let locate = |id| self.repository.locate(ChunkKind::Meta, id).map(drop);
             let _ = roots.iter().take_while(|_| !self.interrupt.is_set()).try_for_each(locate);
             self.repository.fetch_trees_ahead(&roots);

@@ -62,10 +62,10 @@ pub struct RepositoryStats {
     pub segment_bytes: u64,
     pub snapshots: u64,
     pub snapshot_bytes: u64,
-    /// The archived log of databases.
+    /// The archived WAL of databases.
     pub log_files: u64,
     pub log_bytes: u64,
-    /// Parity and spares.
+    /// Sidecars: parity and redundant copies.
     pub side_files: u64,
     pub side_bytes: u64,
     /// Keys, records, runbooks, and all else that the store holds.

@@ -26,7 +26,7 @@ pub trait Visitor {
     /// directory's chunks in place.
     fn entry(&mut self, path: &[u8], entry: &mut Entry) -> Result<Step, BrowseError>;
 
-    /// False to skip a part of the directory `path`, because a part with the same joint was seen.
+    /// False to skip a part of the directory `path`, because a part with the same id was seen.
     fn wants_part(&mut self, _path: &[u8], _joint: Joint) -> bool {
         true
     }

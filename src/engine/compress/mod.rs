@@ -22,14 +22,15 @@ use crate::sys::process;
 
 /// The default compression level; similar to that of comparable programs.
 pub const DEFAULT_LEVEL: i32 = 3;
-/// Level for blocks with several versions of the same data. It finds the way back into a long repeat after each
-/// change, and takes little time because most of such a block is repeats.
+/// Level for blocks with several versions of the same data. It resumes a long match after each change, and takes little
+/// time because most of such a block is repeats.
 const VERSIONS_LEVEL: i32 = 6;
 /// From this level on, zstd's tables take 10 to 80 MB.
 const LARGE_TABLES_LEVEL: i32 = 9;
-/// In their place where memory is short: 6 MiB.
+/// Smaller tables (6 MiB) for those levels, used when memory is short.
 const CAPPED_TABLES: [CParameter; 2] = [CParameter::HashLog(19), CParameter::ChainLog(20)];
-/// A window that covers the largest block that is written. It costs no memory, for the block is there whole.
+/// A window that covers the largest block that is written. It costs no extra memory, because the whole block is already
+/// in memory.
 const WINDOW_LOG: u32 = 23;
 /// At the default level: tables of 320 KiB instead of 768 KiB, which stay in the processor's cache.
 const SMALL_TABLES: [CParameter; 2] = [CParameter::HashLog(16), CParameter::ChainLog(14)];
@@ -56,7 +57,7 @@ pub enum CompressError {
         /// Length after decompression.
         actual: usize,
     },
-    /// A new frame does not give back what it was made from.
+    /// A new frame does not decompress to its input.
     #[error(
         "data has changed in this machine's memory, and was not stored; test its memory and processor, for \
          example with memtest86+"
@@ -151,7 +152,7 @@ impl Compressor {
         Ok(out.len() - start)
     }
 
-    /// Like [`Self::compress`], but appends nothing and returns false if `block` does not look worth it.
+    /// Like [`Self::compress`], but appends nothing and returns false if `block` looks incompressible.
     pub fn shrink(&mut self, block: &[u8], out: &mut Vec<u8>) -> Result<bool, CompressError> {
         let (start, way) = (out.len(), self.way(block)?);
         let context = match way {
@@ -323,13 +324,14 @@ pub fn foreign_decoder(input: impl io::BufRead) -> io::Result<impl io::Read> {
     Ok(decoder)
 }
 
-/// Compresses `plain` into one frame, with no size limit, and reads that back. For records rather than blocks.
+/// Compresses `plain` into one frame, with no size limit, and verifies it by decompressing. For records rather than
+/// blocks.
 pub fn compress_record(plain: &[u8], level: i32) -> Result<Vec<u8>, CompressError> {
     let frame = bulk::compress(plain, level).map_err(CompressError::Compress)?;
     if gives_back(&frame, plain).unwrap_or(false) { Ok(frame) } else { Err(CompressError::Altered) }
 }
 
-/// Compares a piece at a time, for a segment of the index can be large.
+/// Whether `frame` decompresses to `plain`. Compares incrementally, because an index segment can be large.
 fn gives_back(frame: &[u8], mut plain: &[u8]) -> io::Result<bool> {
     let (mut decoder, mut piece) = (zstd::stream::read::Decoder::with_buffer(frame)?, [0; 32 << 10]);
     loop {

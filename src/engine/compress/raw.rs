@@ -1,4 +1,4 @@
-//! Frames of raw blocks (RFC 8878), for data that does not shrink. They are made of the data where it lies.
+//! Frames of raw blocks (RFC 8878), for incompressible data. A frame borrows the data instead of copying it.
 
 const MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 /// A single segment, whose length takes four bytes.

@@ -131,7 +131,7 @@ impl IdentitySet {
         Ok(None)
     }
 
-    /// Tries only the members with this effort.
+    /// Tries only the members with this cost.
     ///
     /// An error from one member (such as a wrong ssh passphrase or a missing plugin) is returned only if no
     /// other member opens the slot.

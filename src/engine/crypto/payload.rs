@@ -114,7 +114,8 @@ impl PayloadKey {
             let mut tag = [0; TAG_LEN];
             tag.copy_from_slice(&buffer[end..end + TAG_LEN]);
             let nonce = nonce(piece, piece + 1 == layout.pieces);
-            // The plaintext is written behind that of the piece before, which closes the gaps of the tags.
+            // The plaintext is written directly after that of the previous piece, which closes the gaps left by the
+            // tags.
             let (room, from) = (&mut buffer[plain_len..end], at - plain_len..);
             let opened = if checks_tags {
                 cipher.open_in_place_separate_tag(nonce, Aad::empty(), tag.into(), room, from).map(drop)

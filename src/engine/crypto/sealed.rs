@@ -38,8 +38,8 @@ pub fn seal_in_place(recipient: &Recipient, mut object: Vec<u8>) -> Result<Vec<u
     Ok(object)
 }
 
-/// Like [`seal_in_place`], with a mark that all who have the secret `mark` can verify, without opening the
-/// object. The mark is the payload's nonce: a keyed hash of the header, and so as unpredictable as a random one.
+/// Like [`seal_in_place`], with a mark that anyone who has the secret `mark` can verify without decrypting the object.
+/// The mark is the payload's nonce: a keyed hash of the header, and so as unpredictable as a random one.
 pub fn seal_marked(
     recipient: &Recipient,
     mut object: Vec<u8>,

@@ -1,7 +1,7 @@
 //! Seals an object while it is written, so that it is never whole in memory.
 //!
-//! Several threads may feed one object. Only taking a [`Portion`] needs the sealer: that assigns the numbers of
-//! its pieces, and with them its place. Portions can then be encrypted and written in any order.
+//! Several threads may feed one object. Only taking a [`Portion`] needs the sealer: that assigns the numbers of its
+//! pieces, and so its offset. Batches can then be encrypted and written in any order.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -17,9 +17,9 @@ const WRITE_BYTES: usize = 4 * SEALED_PIECE_LEN;
 
 pub struct Sealer {
     key: Arc<PayloadKey>,
-    /// Goes with the first portion that has a piece.
+    /// Written with the first non-empty batch.
     header: Vec<u8>,
-    /// The plaintext after the pieces given out. Even a full piece waits here, for it may be the last.
+    /// Plaintext that is not yet in a batch. Even a full piece waits here, because it may be the last.
     rest: Vec<u8>,
     pieces: u64,
 }

@@ -1,4 +1,4 @@
-//! X25519 keys, in age's format: thin newtypes, so that age's types are not used outside this floor.
+//! X25519 keys, in age's format: thin newtypes, so that age's types are not used outside this layer.
 
 use std::fmt;
 use std::str::FromStr;

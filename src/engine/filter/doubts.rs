@@ -1,7 +1,7 @@
-//! Patterns that are valid, but hardly mean what they say, such as two in a line, or `./` in front.
+//! Lints for patterns that are valid but probably mistaken, such as two on one line, or a leading `./`.
 //!
-//! Any of them could be a file's real name, so they keep their meaning and get a warning. A backslash before
-//! the odd character says that it is meant.
+//! Any of them could be a file's real name, so they keep their meaning and get a warning. Escaping the suspicious
+//! character with a backslash silences the warning.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -12,10 +12,10 @@ use crate::filter::rules::RuleSet;
 use crate::sys::error::show_path;
 use crate::sys::home::{placeholder, unknown_user};
 
-/// The most patterns of one backup, or of one ignore file, that are questioned.
+/// Maximum number of lints for one backup, or for one ignore file.
 pub(super) const DOUBTS_MAX: usize = 20;
 
-/// A pattern that will hardly match, or that leaves out more than it says.
+/// A warning about a pattern that is unlikely to match, or that excludes more than it appears to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Doubt {
     /// As the user wrote it.
@@ -33,13 +33,13 @@ impl fmt::Display for Doubt {
     }
 }
 
-/// Why `pattern` will hardly match anywhere.
+/// Why `pattern` is unlikely to match anything.
 pub fn doubt(pattern: &str) -> Option<&'static str> {
     if pattern.contains('\0') {
         return Some("it has zero bytes, as when UTF-16 is appended to UTF-8; save the whole file as UTF-8");
     }
     let mut chars = pattern.strip_prefix('!').unwrap_or(pattern).chars();
-    // What is escaped, or in a class, is meant.
+    // Characters that are escaped or in a class are intentional.
     let mut bare = String::new();
     while let Some(c) = chars.next() {
         match c {
@@ -75,8 +75,8 @@ pub fn doubt(pattern: &str) -> Option<&'static str> {
     })
 }
 
-/// The doubts about those of `set` that are padded, have matched nothing, or are exceptions without effect. If the job
-/// `is_new`, its own patterns are also held against `sources`; exclude files are often shared between jobs.
+/// Lints the patterns in `set` that have surrounding whitespace, have matched nothing, or are ineffective negations. If
+/// the job `is_new`, its own patterns are also checked against `sources`; exclude files are often shared between jobs.
 pub(super) fn among(set: &RuleSet, sources: &[PathBuf], is_new: bool) -> Vec<Doubt> {
     let real = sources.iter().filter_map(|source| source.canonicalize().ok());
     let sources: Vec<PathBuf> = real.chain(sources.iter().cloned()).collect();
@@ -121,7 +121,7 @@ pub(super) fn among(set: &RuleSet, sources: &[PathBuf], is_new: bool) -> Vec<Dou
     set.rules.chunk_by(|one, other| one.text == other.text).filter_map(judge).take(DOUBTS_MAX).collect()
 }
 
-/// True if `rule` is tied to a place that is neither in a source nor on the way to one.
+/// True if `rule` is anchored at a path that is neither inside a source nor an ancestor of one.
 fn is_outside(rule: &Rule, sources: &[PathBuf]) -> bool {
     let pattern = rule.spelling.strip_prefix('!').unwrap_or(&rule.spelling);
     let fixed = Path::new(pattern)

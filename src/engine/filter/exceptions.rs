@@ -1,7 +1,7 @@
-//! Finds exceptions, the patterns with `!`, that do not keep what they name.
+//! Finds negated patterns (exceptions, with `!`) that fail to re-include what they name.
 //!
-//! The walk never enters an excluded directory, so an exception cannot reach into one. The rules are asked about the
-//! directories on the way to what it names. An exclusion that follows the exception overrides it on purpose.
+//! The walk never enters an excluded directory, so an exception cannot reach into one. So the rules are evaluated for
+//! each ancestor of the path that it names. An exclusion that follows the exception overrides it on purpose.
 
 use std::path::{Path, PathBuf};
 
@@ -13,8 +13,8 @@ use crate::sys::exact_path::bytes_of;
 /// Stands for a directory that no pattern names.
 const ANY_DIRECTORY: &str = "lifeboat-any";
 
-/// A verdict and its reason, if the rule at `index` of `set`, with these `spellings`, is such an exception in `sources`.
-/// What may well be meant is reported only if the job `is_new`.
+/// A verdict and its reason, if the rule at `index` of `set`, with these `spellings`, is an ineffective exception in
+/// `sources`. Cases that may be intentional are reported only if the job `is_new`.
 pub(super) fn without_effect(
     set: &RuleSet,
     index: usize,
@@ -62,7 +62,7 @@ pub(super) fn without_effect(
     if exception.spelling.starts_with("!/") || exception.has_matched() && !is_new {
         return None;
     }
-    // Somebody who has named directories to keep knows that they must be named.
+    // A user who re-includes some directories evidently knows that this is necessary.
     let may_be_directory =
         |rule: &Rule| rule.dirs_only || !rule.spelling.contains('*') || rule.spelling.ends_with('*');
     let keeps_directories = set.rules.iter().any(|rule| rule.re_includes && may_be_directory(rule));
@@ -73,7 +73,7 @@ pub(super) fn without_effect(
         );
         return Some(("cannot match in any directory", why));
     }
-    // Only after a walk has anything matched. An exclude file may be shared with jobs that have such files.
+    // Matches are only known after a walk. An exclude file may be shared with jobs that have such files.
     let is_after_walk = earlier.iter().filter(is_exclusion).any(Rule::has_matched);
     let is_idle = is_new && is_after_walk && !exception.has_matched() && exception.origin.line.is_none();
     let why = "there is no such file, or it lies in an excluded directory, into which no exception reaches";

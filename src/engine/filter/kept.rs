@@ -68,7 +68,8 @@ impl Rules {
             || judge(&path.join("any")).is_some_and(|reason| reason.is_about_all())
     }
 
-    /// The rules for a restore, which has its own for other file systems: it never deletes there.
+    /// Compiles the rules for a restore, without `one_file_system`: a restore never deletes on other file systems
+    /// anyway.
     pub fn compile(&self) -> Result<Filter, FilterError> {
         Self { one_file_system: false, ..self.clone() }.for_walk()
     }

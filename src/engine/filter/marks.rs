@@ -26,7 +26,7 @@ const IGNORE_WILDCARDS_MAX_BYTES: usize = 32 << 10;
 /// First bytes of a cache directory's tag (<https://bford.info/cachedir/>).
 const CACHE_SIGNATURE: &[u8] = b"Signature: 8a477f597d28d172789f06886806bc55";
 
-/// A mark given by `--exclude-if-present`.
+/// A marker file given by `--exclude-if-present`.
 #[derive(Clone, Debug)]
 pub(super) struct Mark {
     pub name: String,

@@ -6,8 +6,8 @@
 //! not enter it; exclude `dir/*` instead of `dir` to keep that possible. The rules apply to what lies in a
 //! source, never to the source itself, and to each source as if it were the only one.
 //!
-//! Without rules, a decision costs one branch. If an attribute or mark cannot be read, the file is included.
-//! Mistakes in the user's options are errors; mistakes in files found on the way are warnings.
+//! Without rules, a decision costs one branch. If an attribute or marker file cannot be read, the file is included.
+//! Invalid options are errors; invalid ignore files found during the walk are warnings.
 //!
 //! Walking is done elsewhere.
 
@@ -102,7 +102,7 @@ pub struct EnteredDir {
 }
 
 impl Filter {
-    /// Compiles `options`; the error names the first mistake.
+    /// Compiles `options`; the error names the first invalid one.
     pub fn new(options: FilterOptions) -> Result<Self, FilterError> {
         let rules = options::parse_rules(&options)?;
         Self::compile(options, rules)
@@ -166,8 +166,8 @@ impl Filter {
         self.rules.unmatched(|_| true)
     }
 
-    /// Padded lines, and patterns that have not matched and hardly will in `sources`. Those that may well be meant
-    /// are questioned only if the job `is_new`.
+    /// Lints for lines with surrounding whitespace, and for patterns that have not matched and are unlikely to in
+    /// `sources`. Patterns that may be intentional are reported only if the job `is_new`.
     pub fn doubts(&self, sources: &[PathBuf], is_new: bool) -> Vec<Doubt> {
         doubts::among(&self.rules, sources, is_new)
     }

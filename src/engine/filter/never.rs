@@ -1,5 +1,5 @@
-//! What no backup takes from a source, whatever its rules: Lifeboat's own directories, the file systems in which the
-//! kernel shows its state, and the files that it swaps to.
+//! Exclusions that apply regardless of the rules: Lifeboat's own directories, pseudo file systems such as /proc, and
+//! active swap files.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
@@ -8,12 +8,12 @@ use crate::filter::reason::Reason;
 use crate::sys::mounts::{Mount, Mounts, swap_files};
 use crate::sys::stat::{FileKind, Stat};
 
-/// Device and inode of each of `paths`. What does not exist needs no excluding.
+/// Device and inode of each of `paths`. Missing paths are skipped.
 fn identities(paths: &[PathBuf]) -> Vec<(u64, u64)> {
     paths.iter().filter_map(|path| path.metadata().ok()).map(|found| (found.dev(), found.ino())).collect()
 }
 
-/// What the running kernel has.
+/// The pseudo file systems and swap files of the running kernel.
 #[derive(Debug)]
 pub(super) struct Kernel {
     devices: Vec<u64>,
@@ -36,7 +36,8 @@ pub(super) struct Never {
 }
 
 impl Never {
-    /// For the source `source`, which was asked for even if it lies in a file system of the kernel.
+    /// The exclusions for `source`. The user named it, so its own file system is included even if it is a pseudo file
+    /// system.
     pub fn new(own: &[PathBuf], kernel: &Kernel, source: &Stat) -> Self {
         let kernel_devices = kernel.devices.iter().copied().filter(|device| *device != source.dev).collect();
         Self { own: identities(own), kernel_devices, swap_files: kernel.swap_files.clone() }

@@ -14,7 +14,7 @@ use crate::sys::file::read_text;
 use crate::sys::home::Home;
 
 const FILE_MAX_BYTES: u64 = 16 << 20;
-/// The most patterns of one backup; each takes a few KiB of memory.
+/// Maximum number of patterns in one backup; each takes a few KiB of memory.
 const PATTERNS_MAX: usize = 250_000;
 /// Limits for the patterns among them that need a regular expression, which takes many times as much.
 const WILDCARDS_MAX: usize = 10_000;
@@ -148,7 +148,8 @@ fn readings(text: &str, origin: &Origin, ignore_case: bool) -> Result<Vec<Rule>,
     Ok([first].into_iter().chain(others).collect())
 }
 
-/// The rules for `text`, and a copy for each other spelling: unpadded, at home, without links, other accents.
+/// The rules for `text`, and a copy for each other spelling: trimmed, with `~` expanded, with symlinks resolved, and in
+/// the other Unicode normal form.
 fn spell(text: &str, origin: Origin, ignore_case: bool, home: &Home) -> Result<Vec<Rule>, String> {
     let mut rules = readings(text, &origin, ignore_case)?;
     if rules[0].is_literal {

@@ -52,7 +52,7 @@ pub(super) struct Rule {
     /// Set once the rule has matched anything; shared by its clones.
     matched: Arc<AtomicBool>,
     pub glob: Glob,
-    /// The names with which a matching path ends, where `glob` cannot spell all of them.
+    /// The exact trailing components of a matching path, if `glob` cannot express them.
     pub exact: Option<Vec<u8>>,
     /// True if the rule takes `text` as a plain name.
     pub is_literal: bool,
@@ -215,7 +215,7 @@ pub(super) fn lines(contents: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     let lines = contents.strip_suffix(b"\r").unwrap_or(contents).split(|byte| *byte == b'\n').zip(1..);
     lines.filter_map(|(line, number)| {
         let line = match str::from_utf8(line).map(|line| trim_end(line, |c| c == ' ')) {
-            // An indented comment is no mistake, whatever it says.
+            // An indented comment is never reported as an invalid pattern.
             Ok(line) if is_remark(line) && (line.starts_with('#') || !is_valid(line)) => return None,
             Ok(line) => line.as_bytes(),
             Err(_) => line.trim_ascii(),

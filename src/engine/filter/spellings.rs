@@ -1,4 +1,4 @@
-//! The other spellings of a pattern: with the home directory written out, with accents in either form, and as the plain
+//! The other spellings of a pattern: with the home directory expanded, in either Unicode normal form, and as the plain
 //! name that Lifeboat has printed.
 //!
 //! Snapshots store each spelling as a pattern of its own, so reading them needs none of this.
@@ -19,7 +19,7 @@ pub fn at_home(pattern: &str, home: &Home) -> Option<String> {
     Some(format!("{mark}{}/{below}", escape(home.named(first)?.to_str()?)))
 }
 
-/// The spellings that look like `pattern`: macOS decomposes accents, and other systems compose them.
+/// The other Unicode normal forms of `pattern`: macOS decomposes accents, and other systems compose them.
 pub fn look_alikes(pattern: &str) -> Vec<String> {
     // In a class, a decomposed letter would be two choices.
     if pattern.is_ascii() || pattern.contains('[') {
@@ -32,7 +32,7 @@ pub fn look_alikes(pattern: &str) -> Vec<String> {
 
 /// The names or paths that Lifeboat may have printed as `text`.
 ///
-/// Listings leave a backslash as it is, and messages double it. Both escape what a terminal must not see.
+/// Listings leave a backslash as it is, and messages double it. Both escape characters that are unsafe for a terminal.
 pub fn printed_names(text: &str) -> Vec<Vec<u8>> {
     let mut names = vec![text.as_bytes().to_vec(), unescaped(text, false), unescaped(text, true)];
     names.extend(unescape(text).map(|path| bytes_of(&path).to_vec()));
@@ -57,8 +57,8 @@ fn unescaped(text: &str, has_double_backslashes: bool) -> Vec<u8> {
     name
 }
 
-/// The bytes and the length of the escape with which `text`, after a backslash, begins. A character that is printed as it
-/// is has none, so the `\x2d` in the name of a systemd unit stays.
+/// The bytes and the length of the escape with which `text`, after a backslash, begins. A printable character is never
+/// escaped, so the `\x2d` in the name of a systemd unit stays.
 fn escape_in(text: &str) -> Option<(Vec<u8>, usize)> {
     let number = |digits: &str| {
         digits.bytes().all(|digit| digit.is_ascii_hexdigit()).then(|| u32::from_str_radix(digits, 16).ok())?

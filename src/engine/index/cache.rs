@@ -252,7 +252,7 @@ impl Index {
         Ok(())
     }
 
-    /// Calls `look`, rebuilding any broken run that it hits and retrying.
+    /// Runs a query, rebuilding any broken run that it hits and retrying.
     fn look<T>(&self, look: impl Fn(&State) -> Result<T, Arc<Run>>) -> Result<T, IndexError> {
         loop {
             let looked = look(&self.state());
@@ -306,8 +306,8 @@ impl Index {
         self.state_mut().excluded.extend(names);
     }
 
-    /// Ignores those of `packs`, which are sorted, that are not `stored` with their length. Returns the packs of
-    /// which no row is left.
+    /// Ignores the rows in the sorted `packs` that do not match a `stored` pack and its length. Returns the packs that
+    /// have no row left.
     pub fn keep_stored(&self, packs: &[PackRow], stored: &HashMap<PackName, u64>) -> Vec<PackName> {
         let is_misfit = |pack: &&PackRow| stored.get(&pack.name).is_some_and(|len| *len != pack.sealed_len);
         self.state_mut().misfits.extend(packs.iter().filter(is_misfit));

@@ -24,11 +24,11 @@ const AT_ONCE: usize = 32;
 /// Maximum number of times to list the segments, if some keep vanishing while they are read.
 const LISTINGS: usize = 5;
 
-/// What a request costs beside others, in bytes that could be fetched meanwhile.
+/// The overhead of one concurrent request, as the number of bytes that could be fetched in the same time.
 const REQUEST_BYTES: u64 = 32 << 10;
 /// An index that costs less is fetched whole, and has no lookup table.
 const LARGE_BYTES: u64 = 4 << 20;
-/// Reading more than this would leave the buffers of a segment in the heap of each thread.
+/// Above this size, large buffers are returned to the system, or each thread's heap would retain a segment's buffers.
 const HUGE_BYTES: u64 = 128 << 20;
 
 #[derive(Clone, Copy, Debug)]

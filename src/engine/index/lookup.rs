@@ -1,8 +1,8 @@
-//! The lookup table: tells in which pack a chunk is, for two small reads whatever the size of the index.
+//! The lookup table: finds a chunk's pack with two small reads, whatever the size of the index.
 //!
-//! `prune` derives it from the segments. It is only a hint, and is not signed: a reader goes on to the pack's
-//! directory or to its segment, and verifies each chunk by its id. So whatever is wrong with a table looks like
-//! a chunk that it does not have. docs/FORMAT.md §22 has the layout.
+//! `prune` derives it from the segments. It is only a hint, and is not signed: a reader goes on to the pack's directory
+//! or to its segment, and verifies each chunk by its id. So any error in a table only causes a lookup miss.
+//! docs/FORMAT.md §22 has the layout.
 
 pub mod write;
 
@@ -31,9 +31,9 @@ const PACK_BYTES: usize = PACK_ROW_BYTES + 16;
 const PAGE_PACKS: usize = PAGE_BYTES / PACK_BYTES;
 /// A chunk's entry has 64 bits: the beginning of its id, and then these for the number of its pack.
 const PACK_BITS: u32 = 24;
-/// Packs that are named for one chunk. Each host may have its own copy of it.
+/// Maximum number of packs listed for one chunk. Each host may have its own copy of it.
 const PLACES_MAX: usize = 4;
-/// Collectors that run side by side leave a table each.
+/// Maximum number of tables tried: concurrent prunes each leave one.
 const HEADS_MAX: usize = 3;
 const KEPT_PAGES: usize = 32;
 
@@ -66,7 +66,7 @@ fn part_key(stem: &str, part: usize) -> String {
 pub struct LookupTable {
     client: Client,
     identities: Vec<Identity>,
-    /// How the keys of its objects begin.
+    /// The common prefix of its object keys.
     stem: String,
     head: Head,
     pages: HashMap<usize, Vec<u8>>,

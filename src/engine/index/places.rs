@@ -30,7 +30,7 @@ impl Places {
         Self { runs: numbered.collect(), rows }
     }
 
-    /// Calls `see` for every row. An error means that the cache was damaged in the meantime: try again later.
+    /// Visits every row. An error means that the cache was damaged in the meantime: try again later.
     pub fn for_each(&self, see: &mut dyn FnMut(usize, &ChunkId, &Location)) -> Result<(), Broken> {
         for (first, run) in &self.runs {
             for (at, row) in run.rows().enumerate() {

@@ -21,7 +21,7 @@ use crate::sys::file::open_own;
 
 /// First bytes of a run; the last byte is the version.
 pub const MARK: &[u8; 8] = b"LBRUN\0\0\x03";
-/// Bytes of the header: mark, four counts (sources, packs, chunks, bytes of filters), checksum.
+/// Bytes of the header: magic, four counts (sources, packs, chunks, bytes of filters), checksum.
 pub const HEADER_BYTES: usize = 8 + 4 * 8 + 32;
 /// Bytes of a source: the segment's name, and who published its packs.
 pub const SOURCE_BYTES: usize = 16 + PUBLISHER_BYTES;
@@ -213,7 +213,7 @@ impl Run {
         Ok(None)
     }
 
-    /// The number of groups that begin at or before `key`. Ids are spread evenly, so a guess is nearly right, and
+    /// The number of groups that begin at or before `key`. Ids are spread evenly, so interpolation is nearly exact, and
     /// saves the cache misses of a binary search.
     fn groups_up_to(&self, key: u64) -> usize {
         let (count, is_before) = (self.groups.len(), |(first, _): &(u64, u64)| *first <= key);

@@ -42,7 +42,7 @@ pub struct SegmentHeader<C = serde_json::Value> {
     /// For a merged segment: the segments that it replaces.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub replaces: Vec<SegmentName>,
-    /// The number of the epoch record that the session goes by; `None` if merged, or from an earlier release.
+    /// The number of the epoch record that the session uses; `None` if merged, or from an earlier release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<u64>,
     /// True if the session commits its snapshot next; see `repo::census::witness`.
@@ -87,7 +87,7 @@ pub enum SegmentError {
 }
 
 impl<C> SegmentHeader<C> {
-    /// The header of a session's first segment, which says nothing more.
+    /// The header of a session's first segment, with no optional fields set.
     pub fn first(session: SnapshotId, host: &str, certificate: C) -> Self {
         Self {
             session,

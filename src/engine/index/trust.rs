@@ -1,9 +1,8 @@
 //! Decides which publishers a backup trusts when a segment says that a chunk is already stored.
 //!
-//! A segment says which chunks a pack contains, but a stolen key can sign anything. So a backup relies only
-//! on packs published by its own key, by keys in its own circle, and by restorers, who publish only what they
-//! have read. Readers need no such rule: they verify each chunk against its id, and try every location in the
-//! index.
+//! A segment says which chunks a pack contains, but a stolen key can sign anything. So a backup relies only on packs
+//! published by its own key, by keys in its own trust group, and by restorers, who publish only what they have read.
+//! Readers need no such rule: they verify each chunk against its id, and try every location in the index.
 
 use std::collections::HashSet;
 
@@ -23,9 +22,9 @@ pub struct Publisher {
 pub struct Circle([u8; 16]);
 
 impl Circle {
-    /// The circle of a key that no other key relies on.
+    /// The group of a key that no other key relies on.
     pub const ALONE: Circle = Circle([0; 16]);
-    /// The circle of restorer keys, which every key relies on.
+    /// The group of restorer keys, which every key relies on.
     pub const ALL: Circle = Circle([0xff; 16]);
 
     pub fn of_group(name: &str) -> Self {

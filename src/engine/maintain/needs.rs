@@ -1,7 +1,7 @@
-//! Whether an object is needed: the one answer for objects of every kind that are out of sight.
+//! Decides, for every kind of object, whether one that listings do not show is still needed.
 //!
-//! Too few replicas may have an object, or a bucket may hide it behind a marker. Listings cannot tell whether
-//! it was lost or deleted on purpose, so this goes by what is kept (`repo::census::kept`) and by the trees.
+//! Too few replicas may have an object, or a bucket may hide it behind a marker. Listings cannot tell whether it was
+//! lost or deleted on purpose, so the decision is based on the retained snapshots and their trees.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -35,16 +35,16 @@ use crate::store::kind::ObjectKind;
 use crate::store::side;
 use crate::sys::clock::SystemClock;
 
-/// The verdicts on some objects.
+/// Whether each of a set of objects is needed.
 #[derive(Clone, Debug, Default)]
 pub struct Needs {
     by_key: BTreeMap<String, Need>,
-    /// What deleting the garbage takes; `None` while a snapshot is lost or unreadable.
+    /// Required to delete the garbage; `None` while a snapshot is lost or unreadable.
     pub clearance: Option<Clearance>,
 }
 
 impl Needs {
-    /// The verdicts that take no key.
+    /// Classifies by object name alone, which needs no repository key.
     pub fn without_key(keys: &BTreeSet<String>) -> Self {
         Self { by_key: keys.iter().map(|key| (key.clone(), by_name(key))).collect(), clearance: None }
     }
@@ -59,7 +59,7 @@ impl Needs {
     }
 }
 
-/// What a key's name alone says.
+/// Classifies an object by its name alone.
 fn by_name(key: &str) -> Need {
     match ObjectKind::of(key) {
         ObjectKind::Evidence if verified::is_list(key) => Need::Optional,
@@ -112,7 +112,7 @@ pub fn goes_at_once(key: &str) -> bool {
     }
 }
 
-/// Judges `keys` by the repository as it is now. Needs a maintainer's key.
+/// Classifies `keys` against the current state of the repository. Needs a maintainer's key.
 pub fn judge_now(
     repository: &Repository,
     keys: &BTreeSet<String>,
@@ -121,7 +121,8 @@ pub fn judge_now(
     judge(repository, &Kept::of(&take::now(repository)?, SystemClock.now()), keys, None, interrupt)
 }
 
-/// Like [`Needs::without_key`], and judges the key slots among `keys`, which `client` has to show.
+/// Like [`Needs::without_key`], and also classifies the key slots among `keys`, which must be readable through
+/// `client`.
 pub fn judge_slots(client: &Client, config: &Config, keys: &BTreeSet<String>) -> Result<Needs, CollectError> {
     let mut needs = Needs::without_key(keys);
     let own: Vec<&str> =
@@ -131,8 +132,8 @@ pub fn judge_slots(client: &Client, config: &Config, keys: &BTreeSet<String>) ->
     Ok(needs)
 }
 
-/// Judges `keys`, which `repository` has to show. If it is a view of all versions in a bucket, `merged` has the
-/// segments that others have replaced. Reads every tree if there are packs or segments among the keys.
+/// Classifies `keys`, which must be readable through `repository`. If it is a view of all versions in a bucket,
+/// `merged` has the segments that others have replaced. Reads every tree if there are packs or segments among the keys.
 pub fn judge(
     repository: &Repository,
     kept: &Kept,
@@ -175,7 +176,7 @@ pub fn judge(
         };
         needs.by_key.extend(own.into_iter().map(str::to_owned).zip(verdicts));
     }
-    // A side file on too few replicas follows its object. One behind a marker can be made again.
+    // An under-replicated sidecar is needed if its object is. One behind a delete marker can be regenerated.
     if merged.is_none() && keys.iter().any(|key| ObjectKind::of(key) == ObjectKind::Parity) {
         for meta in repository.client().list("")? {
             let need = needs.by_key.get(meta.key.as_str()).copied().unwrap_or(Need::Needed);
@@ -222,9 +223,9 @@ fn of_decisions(kept: &Kept, keys: &[&str]) -> Vec<Need> {
     let all = kept.visibility.decisions.all.iter();
     let by_key: HashMap<String, &Decision> = all.map(|one| (forget::name_of(&one.name), one)).collect();
     let need = |key: &&str| match by_key.get(spare::original_of(key).unwrap_or(key)) {
-        // A replica that is away may have a protected snapshot, or a decision that an undo must still cancel.
+        // An unreachable replica may have a protected snapshot, or a decision that an undo must still cancel.
         Some(one) if spent.contains(&one.name) && one.kind == DecisionKind::Forget => Need::Garbage,
-        // Readers go by a decision that any replica has, so all replicas need it.
+        // Readers apply a decision that any replica has, so all replicas need it.
         Some(_) => Need::Needed,
         None => Need::Optional,
     };
@@ -254,7 +255,7 @@ fn of_notes(repository: &Repository, kept: &Kept, keys: &[&str]) -> Result<Vec<N
     Ok(keys.iter().map(|key| needed_or_garbage(!spent.contains(key))).collect())
 }
 
-/// A slot that is out of sight, with no record of its removal, may have been deleted by hand to remove it.
+/// A missing slot without a removal record may have been deleted by hand to revoke it.
 fn of_slots(
     client: &Client,
     config: &Config,
@@ -284,7 +285,7 @@ fn of_contents(
     let survey = repository.clone().survey_all()?;
     let packs: HashSet<PackName> = keys.iter().filter_map(|key| pack_name(key)).collect();
     let revoked = kept.visibility.epoch.revoked.iter().map(|key| key.0).collect();
-    // Of a chunk's places, those in sight come first.
+    // Prefer the copies of a chunk that are in visible packs.
     let choice = Choice { condemned: &packs, doomed: &HashSet::new(), revoked, earlier: None, newest: None };
     let snapshots: Vec<Snapshot> = kept.snapshots().cloned().collect();
     let (needed, rest): (HashSet<PackName>, _) = match mark(&survey, &snapshots, &choice, &Silent, interrupt)
@@ -302,7 +303,8 @@ fn of_contents(
     let hidden: HashSet<SegmentName> = keys.iter().filter_map(|key| segment_name(key)).collect();
     let in_sight = &index.segments() - &hidden;
     let undescribed = &needed - &index.described_in(&in_sight);
-    // What is in sight may lie. A segment that nothing has replaced goes only for a restorer's word.
+    // Visible segments may be false. A segment that was never merged is garbage only if a restorer has attested its
+    // needed packs.
     let (unvouched, unmerged) = match merged {
         Some(merged) => (&needed - &index.vouched(), &hidden - merged),
         None => (HashSet::new(), hidden.clone()),
@@ -311,7 +313,7 @@ fn of_contents(
     for name in &hidden {
         let own = index.described_in(&[*name].into());
         let is_needed = if unmerged.contains(name) {
-            // Until the first collection, each snapshot is held to all segments of its session.
+            // Until the first collection, each snapshot requires all segments of its session.
             kept.visibility.epoch.settled == 0
                 || !own.is_disjoint(&undescribed)
                 || !own.is_disjoint(&unvouched)

@@ -1,4 +1,4 @@
-//! Judges the small objects that have spare copies: the config, key slots, epoch records and decisions.
+//! Inspects the small objects that have spare copies: the config, key slots, epoch records and decisions.
 //!
 //! `check` reports these verdicts and `repair` acts on them, so the two cannot disagree.
 
@@ -36,14 +36,14 @@ pub enum State {
     SlotGone(String),
     /// Neither copy is intact.
     Lost(Loss),
-    /// The store does not hand it out, which says nothing about its state.
+    /// The store refuses to return it, which says nothing about its state.
     Unread(StoreError),
 }
 
-/// What it means that no copy of an object is intact.
+/// The consequence of losing both copies of an object.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Loss {
-    /// An open key has all that the config had.
+    /// The config, which can be rebuilt from an unlocked key.
     Config,
     /// A decision, which may have undone a `forget`.
     Decision,
@@ -51,9 +51,9 @@ pub enum Loss {
     Epoch,
     /// This key slot cannot be opened, renewed or revoked any more.
     Slot(String),
-    /// A list of key generations that is newer than the open key.
+    /// A list of key generations that is newer than the unlocked key.
     Generations,
-    /// Nothing depends on the object, or the open key has what it had.
+    /// Nothing depends on the object, or the unlocked key has the same information.
     Harmless,
 }
 

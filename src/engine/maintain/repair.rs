@@ -1,10 +1,10 @@
 //! Repairs what can be restored from intact data: small objects from their spare copies, and the index from
 //! the packs' own directories. What can be salvaged from damaged packs moves to new ones.
 //!
-//! The writer of a segment vouches for its contents, so each pack is read completely and every chunk
-//! compared with its id before the pack is added. That needs a restorer's key.
+//! The writer of a segment attests to its contents, so each pack is read completely and every chunk compared with its
+//! id before the pack is added. That needs a restorer's key.
 //!
-//! A repair destroys nothing: what it replaces is kept aside (`repo::objects::aside`).
+//! A repair destroys nothing: what it replaces is quarantined (`repo::objects::aside`).
 
 pub mod small;
 
@@ -37,7 +37,7 @@ use crate::store::key::Key;
 /// The result of a repair, or of its dry run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct RepairReport {
-    /// Damaged or missing objects, spare copies and side files that were rewritten from their counterpart.
+    /// Damaged or missing objects, spare copies and sidecars that were rewritten from their counterpart.
     pub objects_mended: Vec<String>,
     /// Objects that got parity or a spare.
     pub sides_added: u64,
@@ -60,7 +60,7 @@ pub struct RepairReport {
     pub packs_lost: Vec<PackName>,
     /// Where the objects that were replaced or removed are kept.
     pub kept_aside: Vec<String>,
-    /// Small objects that the store does not hand out, and that were left alone.
+    /// Small objects that the store refuses to return, and that were left alone.
     pub unchecked: Vec<String>,
 }
 
@@ -97,7 +97,7 @@ pub fn repair_index(
     repository.keyring().need(Role::Restorer, "reading packs")?;
     let mut report = RepairReport::default();
     small::repair_small(repository, &mut report, is_dry_run, now)?;
-    // To an older key, all that was sealed since the last rotation would look damaged.
+    // To an older key, everything encrypted since the last rotation would look damaged.
     repository.keyring().need_newest()?;
     let standing = epoch_store::standing(repository.client(), repository.keyring())?;
     let Survey { indexed, stored } = repository.clone().survey(&standing.excluded)?;

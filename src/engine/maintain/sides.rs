@@ -1,7 +1,7 @@
-//! Judges an object together with its side file.
+//! Inspects an object together with its sidecar.
 //!
-//! `check` reports these verdicts and `repair` acts on them, so the two cannot disagree. Where the two differ,
-//! the keys decide which is right, and the object has the first word.
+//! `check` reports these verdicts and `repair` acts on them, so the two cannot disagree. If an object and its sidecar
+//! differ, they are verified with the keys, the object first.
 
 pub mod mend;
 
@@ -29,29 +29,29 @@ use crate::store::{ObjectMeta, side};
 #[derive(Debug)]
 pub enum Condition {
     Sound,
-    /// It has no side file, or less parity than the setting asks for.
+    /// It has no sidecar, or less parity than the setting asks for.
     Unprotected(Bytes),
     SideDamaged(Bytes),
-    /// It is damaged or lost, and its side file gives it back.
+    /// It is damaged or lost, and can be reconstructed from its sidecar.
     Mendable(Bytes),
-    /// It is damaged, and no side file gives it back.
+    /// It is damaged, and cannot be reconstructed.
     Lost,
-    /// It differs from its side file, and this key cannot tell which is right.
+    /// It differs from its sidecar, and this key cannot tell which is right.
     Disputed,
     /// It was deleted, or is a pack that the index does not have.
     Gone,
-    /// The store does not hand it out, or this key cannot verify it.
+    /// The store refuses to return it, or this key cannot verify it.
     Unjudged,
 }
 
-/// The sizes of an object and of its side file, by a listing.
+/// The sizes of an object and its sidecar, according to a listing.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Sizes {
     pub object: Option<u64>,
     pub side: Option<u64>,
 }
 
-/// The objects of all kinds that can have a side file, with those that only a side file is left of.
+/// The objects of all kinds that can have a sidecar, including those of which only the sidecar is left.
 pub fn inventory(listed: &[ObjectMeta]) -> BTreeMap<Key, Sizes> {
     let mut all: BTreeMap<Key, Sizes> = BTreeMap::new();
     for meta in listed {
@@ -85,7 +85,7 @@ impl<'a> Examiner<'a> {
         pack_name(key.as_str()).and_then(|name| self.rows.get(&name)).map_or(&[], Vec::as_slice)
     }
 
-    /// Like [`side::side_for`], by the index: the names of the first release's packs say nothing.
+    /// Like [`side::side_for`], but uses the index: legacy pack names do not encode the kind.
     fn side_for(&self, key: &Key) -> Option<Side> {
         if key.kind() != ObjectKind::Pack {
             return side::side_for(key);
@@ -97,15 +97,15 @@ impl<'a> Examiner<'a> {
         self.client().layout(self.side_for(key)?, object_bytes)
     }
 
-    /// Whether `key` has less of a side file than it should. Packs that are `going` need none.
+    /// Whether `key` has no sidecar, or too small a one. The packs `going` are about to be deleted, and need none.
     pub fn is_unprotected(&self, key: &Key, sizes: Sizes, going: &HashSet<PackName>) -> bool {
         sizes.object.and_then(|size| self.layout(key, size)).map(Layout::file_bytes) > sizes.side
             && pack_name(key.as_str()).is_none_or(|name| !going.contains(&name))
     }
 
-    /// Reads the object `key` and its side file.
+    /// Reads the object `key` and its sidecar.
     pub fn examine(&self, key: &Key) -> Result<Condition, StoreError> {
-        // Bytes may have been damaged on their way.
+        // Bytes may have been damaged in transit.
         let mut refetches = if self.client().is_distant() { REFETCHES_MAX } else { 1 };
         loop {
             match self.look(key) {
@@ -166,14 +166,14 @@ impl<'a> Examiner<'a> {
         let mut disks =
             members.filter(|(_, member)| member.store().is_some_and(|store| store.vault().is_none()));
         disks.any(|(at, _)| match client.with_replicas(|set| set.copy(at, key, object.len() as u64)) {
-            // Racing writers may have left different copies that are all sound.
+            // Racing writers may have left different copies that are all valid.
             Some(Ok(copy)) => copy != object && self.verify(key, &copy, true) == Verdict::Bad,
             Some(Err(error)) => error.is_unreadable(),
             None => false,
         })
     }
 
-    /// Whether any replica's copy of the `stored` side file differs from `object`, and whether all have one.
+    /// Whether any replica's copy of the `stored` sidecar differs from `object`, and whether all have one.
     fn compare(&self, key: &Key, object: &[u8], stored: Option<Bytes>) -> (bool, bool) {
         let (client, mut copies) = (self.client(), 0);
         let Some((stored, side)) = stored.zip(side::key_of(key)) else { return (false, true) };
@@ -186,7 +186,7 @@ impl<'a> Examiner<'a> {
         (differs, copies + client.away().len() >= replicas)
     }
 
-    /// A pack that `has_rival` contents must be the one that the index means, and not just any sound one.
+    /// With `has_conflict`, a pack must be the one that the index describes, not just any valid pack.
     fn verify(&self, key: &Key, body: &Bytes, has_rival: bool) -> Verdict {
         let keyring = self.indexed.repository().keyring();
         let of_row = |row: &PackRow| match self.indexed.identities(row.kind) {

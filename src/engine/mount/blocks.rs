@@ -21,7 +21,7 @@ use crate::sys::parallel::lock;
 
 const LOCAL_CACHE_BYTES: u64 = 64 << 20;
 const DISTANT_CACHE_BYTES: u64 = 192 << 20;
-/// What a block takes beside its contents.
+/// Memory overhead per block.
 const OVERHEAD_BYTES: u64 = 512;
 /// Shorter chunks are verified at each read, which costs less than remembering them.
 const REMEMBERED_MIN_BYTES: u32 = 32 << 10;
@@ -40,7 +40,7 @@ pub struct Block {
     marker: Mutex<Marker>,
 }
 
-/// The duty to fetch a block. If it is dropped, those who wait for the block read their chunks themselves.
+/// The obligation to fetch a block. If it is dropped first, waiting readers fetch their chunks themselves.
 pub struct Claim {
     blocks: Arc<Blocks>,
     block: Arc<Block>,
@@ -71,7 +71,7 @@ pub struct Blocks {
 impl Blocks {
     pub fn new(source: Arc<Source>) -> Self {
         let most = if source.current().is_distant() { DISTANT_CACHE_BYTES } else { LOCAL_CACHE_BYTES };
-        // Blocks on their way take as much again.
+        // Blocks in flight can take the same amount again.
         let limit_bytes = most.min(Budget::of_process().limit_bytes() / 4);
         Self {
             source,
@@ -81,8 +81,8 @@ impl Blocks {
         }
     }
 
-    /// The block at `place`. If nobody has it or is fetching it, the caller must, and it is added to
-    /// `claims`.
+    /// Returns the block at the given location. If it is neither cached nor being fetched, it is added to `claims`, and
+    /// the caller must fetch it.
     pub fn claim(self: &Arc<Self>, place: &Location, claims: &mut Span) -> Arc<Block> {
         let mut cache = lock(&self.cache);
         if let Some(block) = cache.get(&key_of(place)) {

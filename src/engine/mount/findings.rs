@@ -1,4 +1,4 @@
-//! Tells the person who mounted why a reader got EIO, and keeps the worst finding for the exit status.
+//! Reports to the user why a read failed with EIO, and keeps the worst problem for the exit status.
 
 use std::collections::HashSet;
 use std::sync::Mutex;
@@ -11,7 +11,7 @@ use crate::repo::snapshot::{SnapshotError, listing};
 use crate::repo::tree::lookup::show;
 use crate::sys::parallel::lock;
 
-/// How many findings are named.
+/// Maximum number of problems that are reported.
 const NAMED_MAX: usize = 1000;
 
 pub struct Findings {

@@ -1,7 +1,7 @@
 //! Speaks FUSE to the kernel, through the crate fuser, which no other module uses.
 //!
-//! Each request costs two switches between processes, so the kernel is told to ask as little as possible:
-//! snapshots never change, listings carry the attributes, and files are not opened or closed.
+//! Each request costs two context switches, so the kernel is told to ask as little as possible: snapshots never change,
+//! listings carry the attributes, and files are not opened or closed.
 
 use std::ffi::OsStr;
 use std::io;
@@ -30,10 +30,10 @@ use crate::sys::mounts::{Mounts, OWN_SOURCE};
 /// Threads that answer. The kernel's own read-ahead may keep all but a few waiting for the store.
 const THREADS: usize = 16;
 const BACKGROUND_MAX: u16 = 12;
-/// How long the kernel keeps what never changes, and what may.
+/// How long the kernel caches immutable and mutable entries.
 const LASTING: Duration = Duration::from_secs(24 * 60 * 60);
 const PASSING: Duration = Duration::from_secs(1);
-/// The size of reads that programs are advised, and the kernel's read-ahead where we may set it.
+/// The preferred I/O size reported to programs, and the kernel's read-ahead where we may set it.
 const BLOCK_BYTES: u32 = 128 << 10;
 const READ_AHEAD_KIB: &str = "1024";
 /// The positions in a directory that `.` and `..` take.
@@ -61,7 +61,7 @@ impl Connection {
         ];
         config.n_threads = Some(THREADS);
         if allows_others {
-            // Alone, the user who has the key may read everything, whoever owns it.
+            // Check permissions only for shared mounts: otherwise the user who has the key may read everything.
             config.mount_options.push(MountOption::DefaultPermissions);
             config.acl = SessionACL::All;
         }
@@ -92,7 +92,7 @@ impl Connection {
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        // `serve` reports a failure. Here the mount is given up for another one.
+        // `serve` reports a failure. Here the mount is dropped because of another error.
         let _ = self.unmounter.unmount();
     }
 }
@@ -123,7 +123,7 @@ impl Filesystem for Answers {
             | InitFlags::FUSE_CACHE_SYMLINKS
             | InitFlags::FUSE_ASYNC_DIO;
         wanted.set(InitFlags::FUSE_POSIX_ACL, self.allows_others);
-        // Without ACLs, a file's mode could let in whom its ACL keeps out.
+        // Without ACLs, a file's mode could admit users whom its ACL denies.
         let needed = wanted & (InitFlags::FUSE_DO_READDIRPLUS | InitFlags::FUSE_POSIX_ACL);
         let added = config.add_capabilities(wanted & config.capabilities() | needed);
         added.map_err(|lacking| io::Error::other(format!("the kernel's FUSE lacks {lacking:?}")))?;

@@ -1,16 +1,16 @@
 //! The table of inodes: what each number that the kernel holds stands for.
 //!
-//! An inode stays in the table until the kernel forgets it, and takes about 50 bytes, because it only points
-//! into a directory. It asks for a number that follows from its place, so that it gets the same one again
-//! later; the table makes sure that no two have the same. Numbers ascend within a directory, because `cp` and
-//! others read files in the order of their numbers, and the order of names is that of the packs.
+//! An inode stays in the table until the kernel forgets it, and takes about 50 bytes, because it only points into a
+//! directory. Its number is derived from its path, so it is stable across lookups; the table resolves collisions.
+//! Numbers ascend within a directory, because `cp` and others read files in the order of their numbers, and the order
+//! of names is that of the packs.
 
 use std::collections::HashMap;
 
 /// The number of the mount point.
 pub const ROOT: u64 = 1;
 
-/// What tells one inode from all others.
+/// Uniquely identifies an inode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Key {
     /// The number that it gets unless that is taken.
@@ -21,7 +21,7 @@ pub struct Key {
 impl Key {
     pub const ROOT: Self = Self { number: ROOT, check: 0 };
 
-    /// The key of whatever is called `name` within this one.
+    /// The key of the child `name`.
     pub fn named(self, name: &[u8]) -> Self {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&self.number.to_le_bytes()).update(&self.check.to_le_bytes()).update(name);
@@ -31,7 +31,7 @@ impl Key {
         Self { number: (u64::from_le_bytes(words[0]) >> 2) + 16, check: u64::from_le_bytes(words[1]) }
     }
 
-    /// The key at `index` in a row of keys that begins with this one.
+    /// The key at `index` in the sequence of keys that begins with this one.
     pub fn plus(self, index: u32) -> Self {
         Self { number: self.number + u64::from(index), check: self.check ^ u64::from(index) }
     }

@@ -1,4 +1,4 @@
-//! Counts the names of hard-linked files.
+//! Computes the link counts of hard-linked files.
 //!
 //! A tree says that a file has other names, but not how many. Finding out takes every tree of the snapshot,
 //! so it begins with the first such file and goes on in the background. Until it is done these files show two
@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_millis(500);
 const FILES_MAX: usize = 3 << 20;
 /// And beyond this many directories: a few forged trees that share each other can hold any number.
 const DIRECTORIES_MAX: usize = 1 << 24;
-/// What a file with other names shows while their number is unknown.
+/// The link count reported for a hard-linked file until the real one is known.
 pub const SEVERAL: u32 = 2;
 
 pub struct Links {

@@ -1,9 +1,9 @@
 //! Shows snapshots as a read-only file system.
 //!
-//! `fuse` speaks to the kernel and is the only user of the crate fuser. `view` answers its questions, from
-//! the table of inodes (`inodes`), the listing of snapshots (`shelves`), directories (`trees`) and contents
-//! (`files`, `blocks`). Nothing is read before it is asked for, except by the read-ahead and by the count of
-//! hard links (`links`). Every cache has a limit, and whatever is dropped from one is read again.
+//! `fuse` speaks to the kernel and is the only user of the crate fuser. `view` answers its requests, from the table of
+//! inodes (`inodes`), the listing of snapshots (`shelves`), directories (`trees`) and contents (`files`, `blocks`).
+//! Nothing is read before it is asked for, except by the read-ahead and by the count of hard links (`links`). Every
+//! cache has a limit, and whatever is dropped from one is read again.
 //!
 //! No byte reaches a reader before its chunk is verified. A read that fails is an error of that read alone:
 //! failures are not cached, so the mount outlives an outage, and `repo::following` follows a `prune`.
@@ -64,7 +64,7 @@ pub struct Mounted {
 
 /// How a mount has ended.
 pub struct Ended {
-    /// `Damage` or `Partial`, if a reader met that. Each case was reported to the repository's listener.
+    /// `Damage` or `Partial`, if a reader encountered either. Each case was reported to the repository's listener.
     pub finding: Option<ErrorKind>,
     /// The index that was used last, which knows the damaged blocks.
     pub repository: Arc<IndexedRepository>,

@@ -1,9 +1,9 @@
 //! The directories above the snapshots: `HOST/JOB/DATE_ID`, with a link `latest` on each level.
 //!
-//! The store is asked again when somebody lists one of them, follows `latest` or misses a name. An idle mount
-//! sends no requests, and while the store is away the last listing stays.
+//! The store is asked again when somebody lists one of them, follows `latest` or misses a name. An idle mount sends no
+//! requests, and the last listing is kept while the store is unreachable.
 //!
-//! In a long history, a host's directory is *closed* until somebody enters it, and so is the top's `latest`.
+//! In a long history, a host's directory and the top-level `latest` are loaded lazily, on first access.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
@@ -29,7 +29,7 @@ pub const LATEST: &str = "latest";
 /// The directory of snapshots that were made without a job.
 const NO_JOB: &str = "no-job";
 const NAME_MAX_BYTES: usize = 240;
-/// The shortest time between two looks at a remote store.
+/// The shortest time between two listings of a remote store.
 const DISTANT_PAUSE: Duration = Duration::from_secs(3);
 /// How long a listing waits for the store.
 pub const PATIENCE: Duration = Duration::from_secs(3);
@@ -47,7 +47,7 @@ pub enum Item {
 
 #[derive(Default)]
 pub struct Shelf {
-    /// That of the newest snapshot below.
+    /// The time of the newest snapshot below it.
     pub time: Timestamp,
     pub items: BTreeMap<String, (Item, Timestamp)>,
     /// What must be read before it can be shown whole.
@@ -99,7 +99,7 @@ impl Shelves {
         lock(&self.listing.shelves).get(path).cloned().unwrap_or_default()
     }
 
-    /// Reads the directory `path` if it is closed, however long that takes. Returns false if that has failed.
+    /// Reads the directory `path` if it is not loaded yet, however long that takes. Returns false if that has failed.
     pub fn enter(&self, path: &str) -> bool {
         let Some(wanted) = self.get(path).closed.clone() else { return true };
         self.listing.watch.open(wanted);
@@ -172,8 +172,8 @@ fn arrange(list: &SnapshotList, filter: &Filter, now: Timestamp) -> HashMap<Stri
     shelves.into_iter().map(finish).collect()
 }
 
-/// The names of hosts that are listed by machine, as in `web[d0a5]`. They lead to the snapshots of all those
-/// machines, because a path must stay valid when a second machine comes to light.
+/// The names of hosts that are listed by machine, as in `web[d0a5]`. They lead to the snapshots of all those machines,
+/// because a path must stay valid when a second machine with that name appears.
 fn shared_names(list: &SnapshotList) -> BTreeSet<String> {
     let hosts = |has_twin: bool| -> BTreeSet<String> {
         let snapshots = list.snapshots.iter().filter(|one| one.twin.is_some() == has_twin);
@@ -196,7 +196,7 @@ fn names_of(snapshot: &Snapshot) -> [String; 3] {
     [plain(&host_of(snapshot)), plain(job), format!("{time}_{}", snapshot.id.short())]
 }
 
-/// `name` as that of a directory. Two names that become one share the directory.
+/// Makes `name` a valid directory name. Names that collide as a result share the directory.
 fn plain(name: &str) -> String {
     let mut plain = name.replace(|c: char| c == '/' || c.is_control(), "_");
     while plain.len() > NAME_MAX_BYTES {

@@ -19,7 +19,7 @@ use crate::sys::parallel::lock;
 use crate::sys::process;
 
 const CACHE_BYTES: u64 = 64 << 20;
-/// What a cached tree takes beside its lines.
+/// Memory overhead per cached tree.
 const OVERHEAD_BYTES: usize = 256;
 /// A tree of more chunks is read by one thread at a time, so that it is in memory only once.
 const SMALL_CHUNKS_MAX: usize = 16;
@@ -96,7 +96,7 @@ impl Dir {
         Arc::new(Self { top, parent: None, first: key.named(b"/"), name: Vec::new(), listing })
     }
 
-    /// A top that holds nothing but `entry`.
+    /// A synthetic top directory that contains only `entry`.
     pub fn around(snapshot: SnapshotId, key: Key, entry: &Entry) -> Result<Arc<Self>, Unread> {
         let mut text = Vec::new();
         let tree =

@@ -1,4 +1,4 @@
-//! The file system itself: answers questions about inodes, and knows nothing of FUSE.
+//! The file system itself: serves requests by inode number, and knows nothing of FUSE.
 
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
@@ -19,13 +19,13 @@ use crate::repo::tree::links::identity;
 use crate::repo::tree::{Entry, EntryKind};
 use crate::sys::parallel::lock;
 
-/// Why a question has no answer.
+/// Why a request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
     NotFound,
-    /// The inode is unknown, or not of the kind that the question is about.
+    /// The inode is unknown, or of the wrong type for the request.
     Invalid,
-    /// The repository did not deliver. The reason was reported.
+    /// The repository could not be read. The reason was reported.
     Unread,
 }
 
@@ -36,7 +36,7 @@ pub struct Facts {
     pub number: u64,
     pub entry: Entry,
     pub links: u32,
-    /// False if the name or the facts may change.
+    /// False if the name or the attributes may change.
     pub is_lasting: bool,
 }
 
@@ -108,7 +108,7 @@ impl View {
             }
             (Node::Shelf(path), Some(shelves)) => {
                 let name = str::from_utf8(name).map_err(|_| Refusal::NotFound)?;
-                // The top names all hosts even while it is closed.
+                // The top directory lists all hosts even before it is fully loaded.
                 if (name == LATEST || !path.is_empty()) && !shelves.enter(&path) {
                     return Err(Refusal::Unread);
                 }
@@ -291,7 +291,7 @@ impl View {
     }
 }
 
-/// The holes that a reader may skip. Those that stand for lost data are none: reading them fails.
+/// The holes that a reader may skip. Holes that stand for lost data are not reported, because reading them fails.
 pub fn holes_of(entry: &Entry) -> &[(u64, u64)] {
     if entry.has_lost_contents() { &[] } else { &entry.holes }
 }

@@ -1,7 +1,7 @@
-//! Replies that wait for the store, kept where they can be given up.
+//! Replies that wait for the store, kept in a table so that they can be cancelled.
 //!
-//! The kernel lets no process end while its request is being answered, and an outage may take minutes. Only a
-//! reader that is being killed is let go: others do not expect a file system to fail because of a signal.
+//! The kernel lets no process end while its request is being answered, and an outage may take minutes. Only a reader
+//! that is being killed has its request cancelled: others do not expect a file system to fail because of a signal.
 
 use std::collections::HashMap;
 use std::sync::Mutex;
@@ -17,7 +17,7 @@ impl<R> WaitingReplies<R> {
         Self(Mutex::default())
     }
 
-    /// Keeps `reply` during `work`, and returns it unless it was given up.
+    /// Keeps `reply` during `work`, and returns it unless it was cancelled.
     pub fn during<T>(
         &self,
         (request, reader): (u64, u32),
@@ -29,7 +29,7 @@ impl<R> WaitingReplies<R> {
         (self.take(request), done)
     }
 
-    /// Gives up the reply to `request`, if its reader is being killed.
+    /// Cancels the reply to `request`, if its reader is being killed.
     pub fn take_if_killed(&self, request: u64) -> Option<R> {
         let reader = lock(&self.0).get(&request)?.0;
         process::is_being_killed(reader).then(|| self.take(request))?

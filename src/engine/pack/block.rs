@@ -1,17 +1,17 @@
-//! Compresses a block of chunks, and proves that the frame gives them back before it is stored.
+//! Compresses a block of chunks, and verifies that the frame decompresses to them before it is stored.
 //!
-//! Parity cannot mend what bad memory or a faulty compressor has spoilt before it was computed. So each frame is
-//! decompressed at once. Hashing its chunks a second time would cost too much (benches/README.md). Instead, each
-//! chunk gets a 64-bit checksum *before* its id is computed, and the id is folded into it: whatever changes the
-//! chunk or its id from then on changes the sum. A block that does not shrink is its own frame, and is checked where
-//! it lies.
+//! Parity cannot repair data that bad memory or a faulty compressor corrupted before the parity was computed. So each
+//! frame is decompressed at once. Hashing its chunks a second time would cost too much (benches/README.md). Instead,
+//! each chunk gets a 64-bit checksum *before* its id is computed, and the id is folded into it: whatever changes the
+//! chunk or its id from then on changes the sum. An incompressible block is framed without copying, and verified in
+//! place.
 
 use twox_hash::XxHash3_64;
 
 use crate::base::ids::ChunkId;
 use crate::compress::{CompressError, Compressor, Decompressor, raw};
 
-/// A chunk on its way into a block.
+/// A chunk's id, length and checksum, kept until its block is verified.
 #[derive(Clone, Copy, Debug)]
 pub struct Summed {
     pub id: ChunkId,
@@ -33,7 +33,7 @@ impl Summed {
     }
 }
 
-/// Each thread has its own.
+/// Compresses and verifies blocks; one per thread.
 pub struct BlockCompressor {
     compressor: Compressor,
     decompressor: Decompressor,
@@ -62,7 +62,7 @@ impl BlockCompressor {
         self.prove(&out[start..], plain, chunks).ok_or(CompressError::Altered)
     }
 
-    /// Like [`Self::compress`], but copies nothing of a block that does not shrink. `room` may be overwritten.
+    /// Like [`Self::compress`], but does not copy an incompressible block. The scratch buffer may be overwritten.
     pub fn frame<'a>(
         &mut self,
         plain: &'a mut [u8],
@@ -85,7 +85,7 @@ impl BlockCompressor {
 
 /// A block, ready to be sealed.
 pub struct Frame<'a> {
-    /// Together they are the frame.
+    /// The frame is the concatenation of these slices.
     pub parts: Vec<&'a [u8]>,
     /// Its chunks, in order.
     pub rows: Vec<(ChunkId, u32)>,

@@ -1,17 +1,17 @@
-//! Whether the blocks of a pack hold versions of the same data side by side, as the end of its name says.
+//! Whether the blocks of a pack group versions of the same data together. A suffix of the pack's name encodes this.
 //!
-//! Readers need not know. It tells `prune` how to reckon waste, and what it need not look at again.
+//! Readers can ignore it. `prune` uses it to estimate waste, and to skip packs that need no regrouping.
 
 use crate::base::ids::PackName;
 
 /// The order is that in which copies of a chunk are preferred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Grouping {
-    /// Its families have enough members.
+    /// Its groups of versions are large enough.
     Closed,
-    /// Later versions may join its families.
+    /// Later versions may be added to its groups.
     Open,
-    /// Its chunks lie as they were read.
+    /// Its chunks are in the order in which they were read.
     Plain,
 }
 
@@ -31,7 +31,7 @@ impl Grouping {
             .unwrap_or(Self::Plain)
     }
 
-    /// The random `name`, changed to say this.
+    /// Encodes this grouping in the random `name`.
     pub fn mark(self, mut name: PackName) -> PackName {
         name.0[16 - self.ending().len()..].copy_from_slice(self.ending());
         name

@@ -62,8 +62,8 @@ impl PackReader {
         self.header.sealed_range(plain, self.sealed_len).map_err(PackError::Crypto)
     }
 
-    /// Decrypts the range `plain`. From `start` on, `fetched` is exactly its [`PackReader::sealed_range`]. Unless
-    /// somebody shares the bytes, they are decrypted where they are.
+    /// Decrypts the range `plain`. From `start` on, `fetched` is exactly its [`PackReader::sealed_range`]. Decrypts in
+    /// place unless the buffer is shared.
     pub fn open_range<E: std::error::Error>(
         &self,
         plain: Range<u64>,
@@ -130,7 +130,7 @@ impl PackReader {
         decompressor.decompress_damaged(&frame, raw_len as usize).map_err(PackError::Block)
     }
 
-    /// Reads a whole pack; returns its directory if `is_right` confirms that every chunk matches its id.
+    /// Reads a whole pack; returns its directory if the callback confirms that every chunk matches its id.
     pub fn read_whole<E: std::error::Error>(
         &self,
         fetch: &mut impl FnMut(Range<u64>) -> Result<bytes::Bytes, E>,

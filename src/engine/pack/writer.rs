@@ -1,4 +1,4 @@
-//! Writes packs: turns frames into one encrypted object, in memory or on its way to a store.
+//! Writes packs: turns frames into one encrypted object, in memory or streamed to a store.
 
 use bytes::Bytes;
 
@@ -40,8 +40,8 @@ impl Contents {
         self.directory.blocks.push(Block { offset, frame_len, raw_len, chunks });
     }
 
-    /// Whether a pack that aims for `target_bytes` should end here. From three quarters of that on, or from half
-    /// the chunks that it may have, it ends where little padding is needed.
+    /// Whether a pack that aims for `target_bytes` should end here. Once it reaches three quarters of that size, or
+    /// half the maximum number of chunks, it ends as soon as little padding is needed.
     pub fn is_full(&self, target_bytes: usize) -> bool {
         let directory_bytes = Directory::encoded_len(self.directory.blocks.len(), self.chunk_count);
         let bytes = self.frame_bytes + directory_bytes;

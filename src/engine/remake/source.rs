@@ -17,7 +17,7 @@ use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut};
 
-/// One step of the walk. The chunks of a file follow its mark.
+/// One step of the walk. The chunks of a file follow its `File` event.
 pub enum Mark {
     /// A directory begins; the root has no entry.
     Enter(Option<Entry>, LeftOut),

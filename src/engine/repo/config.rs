@@ -1,9 +1,9 @@
 //! The `config` object: the public description of a repository, signed by its root key.
 //!
-//! It has two lines: a JSON object, and `{"signature":"…"}`: base64 (without padding) of the root key's
-//! Ed25519 signature, context `config`, over the first line with its line feed. The signature alone proves
-//! little, because a malicious store can write a whole config of its own. It is trusted because every key
-//! slot contains the same public halves, which must match, and because the `Fingerprint` over them is pinned.
+//! It has two lines: a JSON object, and `{"signature":"…"}`: base64 (without padding) of the root key's Ed25519
+//! signature, context `config`, over the first line with its line feed. The signature alone proves little, because a
+//! malicious store can write a whole config of its own. It is trusted because every key slot contains the same public
+//! keys, which must match, and because the `Fingerprint` over them is pinned.
 
 pub mod disk;
 mod error;
@@ -58,7 +58,7 @@ pub struct ChunkerSpec {
     pub parameters: BTreeMap<String, u64>,
 }
 
-/// The public halves of one generation of key pairs.
+/// The public keys of one generation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Generation {
     /// 1 for the first; each rotation adds the next.
@@ -74,7 +74,7 @@ pub struct Generation {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PublicHalves {
     pub id: RepositoryId,
-    /// The root key's public half.
+    /// The public root key.
     pub signer: PublicKey,
     /// Commitment to the dedup secret (`crypto::derive::dedup_commitment`).
     pub commitment: Commitment,

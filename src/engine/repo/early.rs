@@ -1,9 +1,9 @@
-//! What is special about repositories of the first release (FORMAT.md, chapter 18). They are used as they
-//! are.
+//! Support for legacy repositories, those of the first release (FORMAT.md, chapter 18). They are used without
+//! migration.
 //!
-//! Their key slots have no recipient for a rotation, and no certificate beside them that would tell which key
-//! to revoke. Their writers know nothing of epoch records: a snapshot that one of them made after a
-//! collection would be void, although its backup had succeeded. So a collector shuts these writers out first.
+//! Their key slots have no recipient for a rotation, and no certificate beside them that would tell which key to
+//! revoke. Their writers know nothing of epoch records: a snapshot that one of them made after a prune would be void,
+//! although its backup had succeeded. So `prune` blocks these writers first.
 
 use std::collections::HashSet;
 
@@ -27,18 +27,18 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 
-/// Early writers read this record after they have announced their session, and stop if they cannot read a
-/// list that it names.
+/// Legacy writers read this record after they have announced their session, and stop if they cannot read a list that it
+/// names.
 pub const BARRIER_KEY: &str = "gc/state";
-/// The list that the barrier names, and that does not exist. Early writers print its name.
+/// The list that the barrier names, and that does not exist. Legacy writers print its name.
 const BARRIER_LIST: &str = "gc/a-newer-lifeboat-has-pruned-this-repository--upgrade-this-host";
 
-/// True for the barrier, and for what early writers left on stores without conditional writes.
+/// True for the barrier, and for what legacy writers left on stores without conditional writes.
 pub fn is_known(key: &str) -> bool {
     key == BARRIER_KEY || ObjectKind::of(key) == ObjectKind::EarlyClaim
 }
 
-/// The id of the session whose record an early writer stored as `key`.
+/// The id of the session whose record a legacy writer stored as `key`.
 pub fn session_id(key: &str) -> Option<SnapshotId> {
     SnapshotId::parse(key.strip_prefix(SESSIONS_PREFIX)?)
 }
@@ -63,7 +63,7 @@ pub fn shut_out_writers(repository: &Repository) -> Result<(), StoreError> {
     }
 }
 
-/// The certificate beside `slot`; `None` for an early slot, which has none.
+/// The certificate beside `slot`; `None` for a legacy slot, which has none.
 pub fn certificate(client: &Client, config: &Config, slot: &str) -> Result<Option<Certificate>, SlotError> {
     match stored_certificate(client, &config.public, slot)? {
         None if !config.is_early() => Err(missing(slot)),
@@ -71,7 +71,7 @@ pub fn certificate(client: &Client, config: &Config, slot: &str) -> Result<Optio
     }
 }
 
-/// Stores a certificate with a recipient beside the early slot that a restorer's `keyring` comes from.
+/// Stores a certificate with a recipient beside the legacy slot that a restorer's `keyring` comes from.
 pub fn certify_own_slot(client: &Client, keyring: &Keyring, config: &Config) -> Result<(), SlotError> {
     let slot = keyring.origin();
     if !keyring.is_early() || stored_certificate(client, &config.public, slot)?.is_some() {
@@ -84,13 +84,13 @@ pub fn certify_own_slot(client: &Client, keyring: &Keyring, config: &Config) -> 
 #[derive(Debug, Default)]
 pub struct SigningKeys {
     pub known: HashSet<PublicKey>,
-    /// Early slots whose key cannot be told.
+    /// Legacy slots whose key cannot be determined.
     pub unknown: Vec<String>,
 }
 
-/// Finds the signing keys of `slots`. That of an early slot is taken from the snapshots that it signed, which
-/// `snapshots` lists on demand. Their certificates name only role and label, so a key is not attributed while
-/// an early slot that stays could be its holder.
+/// Finds the signing keys of `slots`. The key of a legacy slot is taken from the snapshots that it signed, which
+/// `snapshots` lists on demand. Their certificates name only role and label, so a key is not attributed if it could
+/// belong to a legacy slot that is not being removed.
 pub fn signing_keys<E: From<SlotError>>(
     repository: &Repository,
     slots: &[String],

@@ -1,8 +1,7 @@
-//! A repository for a reader that runs for long: its index is loaded again when it changes.
+//! A repository for long-running readers, which reloads its index when that changes.
 //!
-//! A reader holds no lock, so `prune` may move chunks and delete packs under it. Chunks get new places only
-//! through new segments. So what cannot be read is damaged only if the store has no segment that is new to
-//! us.
+//! A reader holds no lock, so `prune` may move chunks and delete packs at any time. Moved chunks always appear in new
+//! segments, so a failed read means damage only if the store has no new segment.
 
 pub mod watch;
 
@@ -19,7 +18,7 @@ use crate::repo::read::{IndexedRepository, ReadError};
 use crate::store::kind::ObjectKind;
 use crate::sys::parallel::lock;
 
-/// How often one read follows its chunks to a new place.
+/// Maximum number of index reloads for one read.
 const RENEWALS_MAX: usize = 4;
 
 /// Why something cannot be read.
@@ -49,7 +48,7 @@ pub struct Source {
     repository: Repository,
     current: Mutex<Arc<IndexedRepository>>,
     generation: AtomicU64,
-    /// The segments that were listed before `current` was loaded. Locked while it is renewed.
+    /// The segments that were listed before `current` was loaded. Locked during a reload.
     segments: Mutex<HashSet<SegmentName>>,
 }
 
@@ -84,7 +83,7 @@ impl Source {
         if listed.is_empty()
             && self.repository.client().list(ObjectKind::Slot.prefix()).map_err(ReadError::List)?.is_empty()
         {
-            // What the index has concluded meanwhile is wrong, so it is loaded again when the disk is back.
+            // The index may have marked packs as missing in the meantime, so reload it when the disk is back.
             known.clear();
             return Err(Unread::new(ErrorKind::NoRepository, "the repository is gone; is its disk mounted?"));
         }
@@ -99,7 +98,7 @@ impl Source {
         Ok(())
     }
 
-    /// Calls `read`, and again with a newer index if it meets damage.
+    /// Calls `read`, and again with a newer index if it finds damage.
     pub fn read<T>(
         &self,
         mut read: impl FnMut(&IndexedRepository) -> Result<T, Unread>,

@@ -72,7 +72,8 @@ pub fn rebuild_config(repository: &Repository) -> Result<(), OpenError> {
     // Later generations have an object of their own.
     config.public.generations.truncate(1);
     let slots = list_slots(client)?;
-    // Slots without a certificate are of the first release, whose repositories are known by this lack.
+    // Slots without a certificate are of the first release, whose repositories are recognised by the absence of this
+    // capability.
     let is_early = |slot: &SlotInfo| matches!(early::certificate(client, &config, &slot.name), Ok(None));
     if let Some(slot) = slots.first().filter(|_| !slots.iter().any(is_early)) {
         config.set_exclusive_create(try_store(client, &slot_key(&slot.name)?).map_err(OpenError::Store)?);
@@ -83,7 +84,7 @@ pub fn rebuild_config(repository: &Repository) -> Result<(), OpenError> {
     spare::replace(client, &config_key(), config.encode(root).into()).map_err(OpenError::Store)
 }
 
-/// Refuses a place that has or had a repository, of any program: a new config would make it unreadable.
+/// Refuses a location that has or had a repository, of any program: a new config would make it unreadable.
 pub fn refuse_used(client: &Client) -> Result<(), ConfigError> {
     let site = recognise(client, &**client.store())?;
     let has_config = || client.stat(&config_key()).is_ok();

@@ -8,7 +8,7 @@ pub const KEYS_PREFIX: &str = ObjectKind::Slot.prefix();
 pub const DECISIONS_PREFIX: &str = ObjectKind::Decision.prefix();
 /// Notes about hosts; see `repo::hosts::notes`.
 pub const HOSTS_PREFIX: &str = ObjectKind::HostNote.prefix();
-/// What `repair` has replaced; see `repo::objects::aside`.
+/// Objects that `repair` has replaced; see `repo::objects::aside`.
 pub const ASIDE_PREFIX: &str = ObjectKind::Aside.prefix();
 
 /// Sanitises a host name for use in an object key: invalid characters become `_`.

@@ -42,7 +42,7 @@ use crate::sys::file::create_private_dir;
 pub struct LocalPaths {
     /// For data that can be rebuilt: index runs.
     pub cache: PathBuf,
-    /// For data that should last: fingerprints, catalogues, chain heads, journals, locks.
+    /// For data that should last: fingerprints, files caches, chain heads, journals, locks.
     pub state: PathBuf,
     /// Notified if either directory cannot be used, which only costs time.
     pub listener: Listener,
@@ -158,7 +158,7 @@ impl Repository {
         Ok(Self { keyring: renewed(&self.client, &config, &self.keyring)?, config, ..self.clone() })
     }
 
-    /// The same repository, as another `client` shows it.
+    /// The same repository, accessed through another `client`.
     pub fn over(&self, client: Client) -> Self {
         Self { client, ..self.clone() }
     }
@@ -210,7 +210,7 @@ impl Repository {
         here.map(|entry| entry.path()).filter(|dir| *dir != self.history_dir()).collect()
     }
 
-    /// Fails if this machine has seen newer keys at this address: whoever has stolen the old ones could read new data.
+    /// Fails if this machine has seen newer keys at this address: an attacker with the old ones could read new data.
     pub fn check_generation(&self) -> Result<(), PinError> {
         let known = Known::of(&self.paths.state, &self.client.location());
         let found = self.config.public.generations.len() as u32;
@@ -237,7 +237,7 @@ impl Repository {
 
     /// Fails if the repository was rolled back to before epoch `known`, which this machine has seen.
     pub fn check_seen(&self, known: u64, found: &Epoch) -> Result<(), EpochError> {
-        // An undecided record is out of sight whenever its replica is, which must not look like a rollback.
+        // An undecided record is invisible while its replica is offline, which must not look like a rollback.
         if found.number >= known && epoch_store::is_undecided(&self.client, found) {
             return Ok(());
         }
@@ -251,7 +251,7 @@ impl Repository {
         }
     }
 
-    /// The lengths of the packs' side files; none if they cannot be listed.
+    /// The lengths of the packs' sidecars; none if they cannot be listed.
     pub fn pack_sides(&self) -> HashMap<PackName, u64> {
         let listed =
             self.client.list(&format!("{}{}", side::PREFIX, ObjectKind::Pack.prefix())).unwrap_or_default();
@@ -261,7 +261,7 @@ impl Repository {
             .collect()
     }
 
-    /// The packs in the store, with their lengths; if `surely`, only those that are on enough replicas.
+    /// The packs in the store, with their lengths; if `needs_quorum`, only those that are on enough replicas.
     pub(super) fn stored_packs(&self, needs_quorum: bool) -> Result<HashMap<PackName, u64>, StoreError> {
         self.packs_in(ObjectKind::Pack.prefix(), needs_quorum)
     }
@@ -287,8 +287,8 @@ pub fn history_dir(state: &Path, config: &Config, location: &str) -> PathBuf {
     ))
 }
 
-/// The first release kept the hosts' newest snapshots one directory higher, for all locations alike. They go
-/// to the first location that this machine knew already.
+/// The first release kept the hosts' newest snapshots one directory higher, for all locations alike. They are moved to
+/// the first already pinned location that is opened.
 fn adopt_early_history(history: &Path) {
     let (early, present) = (history.with_file_name("chain"), history.join("chain"));
     if early.is_dir() && !present.exists() && create_private_dir(history).is_ok() {

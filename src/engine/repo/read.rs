@@ -108,11 +108,11 @@ pub struct IndexedRepository {
     mendings: Mendings,
     /// The most recently salvaged block.
     salvaged: Mutex<Option<((PackName, u32), Bytes)>>,
-    /// Held while replicas are compared or a pack is mended, so that other threads wait and reuse the result.
+    /// Held while replicas are compared or a pack is reconstructed, so that other threads wait and reuse the result.
     rescuing: Mutex<()>,
     /// True after searching all packs for chunks that are not in the index.
     searched: Mutex<bool>,
-    /// `None` if the index is whole.
+    /// `None` if the index is fully loaded.
     partial: Mutex<Option<partial::PartialIndex>>,
     /// `None` if a backup has listed all packs, or this is no backup.
     presence: Option<RwLock<presence::Presence>>,
@@ -237,14 +237,14 @@ impl IndexedRepository {
         Ok(reader)
     }
 
-    /// The directory that `pack` has of itself.
+    /// The directory stored in `pack` itself.
     pub fn pack_directory(&self, pack: &PackRow) -> Result<Directory, ReadError> {
         let reader = self.pack_reader(&pack.name, pack.kind, pack.sealed_len)?;
         let directory = reader.read_directory(&mut |range| self.fetch(&pack.name, range));
         directory.map_err(|error| pack_error(pack.name, error))
     }
 
-    /// For a `read` that returns to many packs.
+    /// Runs `read` with a larger header cache, for reads that revisit many packs.
     pub fn keeping_headers(&self, read: impl FnOnce()) {
         self.headers.enlarged(read);
     }
@@ -274,7 +274,7 @@ impl IndexedRepository {
             Err(error) if error.kind() == ErrorKind::Damage => error,
             Err(error) => return Err(error),
         };
-        // Another replica or the side file may give a better copy of the pack.
+        // Another replica or the sidecar may give a better copy of the pack.
         let key = (location.pack, location.block_offset);
         let copied = self.from_copies(&pack_row(location), |reader, fetch| {
             let block = Bytes::from(block_of(reader, location, &mut |range| fetch(range)).ok()?);
@@ -298,9 +298,9 @@ impl IndexedRepository {
         }
     }
 
-    /// Reads one plaintext range of a pack. If verification fails, refetches both the range and the header,
-    /// because damage in the header's last bytes only shows when data is decrypted. If that fails too, tries
-    /// the other replicas and the side file.
+    /// Reads one plaintext range of a pack. If verification fails, refetches both the range and the header, because
+    /// damage in the header's last bytes only shows when data is decrypted. If that fails too, tries the other replicas
+    /// and the sidecar.
     pub fn read_plain(
         &self,
         pack: &PackName,

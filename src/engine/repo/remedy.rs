@@ -1,5 +1,5 @@
-//! What to do next about a finding, as a type: `check`, `repair`, the refusals of `prune`, `status`,
-//! notifications and JSON all take their advice from here, so that they cannot point at each other.
+//! What to do next about a finding, as a type: `check`, `repair`, the refusals of `prune`, `status`, notifications and
+//! JSON all take their advice from here, so that their advice is never circular.
 //!
 //! `lifeboat repair` does everything that loses nothing. The other remedies need another machine, or a
 //! decision that only a person can make; each is one command that can be typed as it stands.
@@ -12,21 +12,21 @@ use crate::text::escape::shell;
 
 /// Maximum number of snapshots or objects in one command; the next run names the rest.
 const NAMED_MAX: usize = 20;
-/// The step of a backup lacks the job or the paths, which a script adds. People get this.
+/// The backup command shown to users. The one in JSON output omits the job or paths, which a script adds.
 const BACKUP_ALL: &str = "lifeboat backup --all";
 
 /// The variants are in the order in which to apply them: whatever can still save data comes first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(into = "Step")]
 pub enum Remedy {
-    /// Copy what replicas lack; `replica` is one that is away or empty, and may have what seems to be lost.
+    /// Copy what replicas lack; `replica` is one that is offline or empty, and may have what seems to be lost.
     Sync {
         replica: Option<String>,
     },
-    /// Replace an epoch record or list of which no copy is intact. Nothing else can be judged until then.
+    /// Replace an epoch record or list of which no copy is intact. Nothing else can be checked until then.
     RestartEpochs,
     Repair,
-    /// Look again, and read the packs.
+    /// Run the check again, and read the packs.
     ReadData,
     /// Store again what the sources still have.
     Backup,
@@ -64,7 +64,7 @@ pub enum Remedy {
     None,
 }
 
-/// A remedy as scripts and the records of runs have it.
+/// A remedy in the form used in JSON output and run records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
     pub action: String,
@@ -80,8 +80,8 @@ impl Step {
         self.command.iter().map(String::as_str).chain(choice).map(shell).collect::<Vec<_>>().join(" ")
     }
 
-    /// The command for a place that has no room to explain it. What needs a decision must not be typed
-    /// unread, so this is the repair, which ends by naming and explaining it.
+    /// The command to show where there is no room for an explanation. A command that needs a decision must not be run
+    /// blindly, so this returns `lifeboat repair` instead, which prints and explains that command.
     pub fn harmless_line(&self, repo: Option<&str>) -> String {
         if *self == Remedy::Backup.into() {
             return format!("{BACKUP_ALL}; {}", Step::from(Remedy::Repair).line(repo));

@@ -1,12 +1,12 @@
-//! Disks that take turns at one address.
+//! Disk rotation: several disks that are connected in turn at the same location.
 //!
-//! Each disk is a whole repository with snapshots, packs and epochs of its own. All have one fingerprint and the same key
-//! slots, so one kit opens each. A label in the config tells them apart; the first disk needs none. The root key signs
-//! that label, so a disk that a person has added on one machine is no stranger to the others, or to a successor.
+//! Each disk is a whole repository with snapshots, packs and epochs of its own. All have one fingerprint and the same
+//! key slots, so one kit opens each. A label in the config tells them apart; the first disk needs none. The root key
+//! signs that label, so a disk added on one machine is trusted by the other machines, and by a replacement machine.
 //!
 //! Two disks are never connected together. So the machine keeps a copy of the config and of `keys/`, still sealed, and
 //! carries changes from one disk to the next. Those objects are written once and removed by signed records, so their
-//! union is right, unless two machines have rotated the keys apart.
+//! union is right, unless two machines have rotated the keys independently.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +37,7 @@ const FILE_MAX_BYTES: u64 = 256 << 20;
 /// What this machine carries from one disk to the next.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CarriedKeys {
-    /// The config of any disk, and the objects below `keys/` without their spares.
+    /// The config of any disk, and the objects below `keys/` without their redundant copies.
     objects: BTreeMap<String, Vec<u8>>,
     /// The signing keys that were revoked on any disk. Each disk has to record that in an epoch of its own.
     pub revoked: BTreeSet<PublicKey>,
@@ -51,7 +51,7 @@ fn names(client: &Client) -> Result<BTreeSet<String>, StoreError> {
     Ok(known.chain([CONFIG_KEY]).map(str::to_owned).collect())
 }
 
-/// An object, unless it is damaged or forged. Its spare comes first, because that has a hash.
+/// Reads an object; `None` if it is damaged or forged. Tries the redundant copy first, because that has a checksum.
 fn read_sound(client: &Client, config: &Config, name: &str) -> Option<Vec<u8>> {
     let (key, max_bytes) = (Key::new(name).ok()?, limits::SLOT_MAX_BYTES);
     let body = spare::read(client, &key, max_bytes).or_else(|| client.get_bounded(&key, max_bytes).ok())?;
@@ -85,7 +85,7 @@ impl CarriedKeys {
         self.config().is_some_and(|own| own.fingerprint() == config.fingerprint())
     }
 
-    /// Becomes a copy of what the disk at `client` has now.
+    /// Updates the cache to match the disk at `client`.
     pub fn take(&mut self, client: &Client, config: &Config) -> Result<(), StoreError> {
         if !self.is_of(config) {
             *self = Self::default();
@@ -146,7 +146,8 @@ impl CarriedKeys {
         self.objects.iter().try_for_each(|(name, body)| scratch.create(&Key::new(name)?, body.clone().into()))
     }
 
-    /// Makes the empty disk at `client` one more of the repository. As in `init`, the config comes last.
+    /// Initialises the empty disk at `client` as another disk of the repository. As in `init`, the config is written
+    /// last.
     pub fn start_disk(
         &self,
         client: &Client,
@@ -176,7 +177,7 @@ fn labelled(config: &Config, label: &DiskLabel) -> Config {
     config
 }
 
-/// Makes a copy of a disk a disk of its own.
+/// Gives a cloned disk its own label, so that it counts as a separate disk.
 pub fn relabel(
     client: &Client,
     (config, keyring): (&Config, &Keyring),

@@ -84,7 +84,7 @@ pub struct Snapshot {
     pub user: Option<String>,
     /// The tree of `/`.
     pub root: RootChunks,
-    /// The snapshot whose catalogue was used to skip unchanged files, if any.
+    /// The snapshot whose files cache was used to skip unchanged files, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parent: Option<SnapshotId>,
     /// Number of segments that the session published.
@@ -109,7 +109,7 @@ pub struct Snapshot {
     /// True if derived from a snapshot by a revoked key. The signer then does not vouch for the contents.
     #[serde(default, rename = "untrusted", skip_serializing_if = "std::ops::Not::not")]
     pub is_untrusted: bool,
-    /// True if the host knew that the snapshot before this one was lost, and not deleted by a collection.
+    /// True if the host knew that the snapshot before this one was lost, and not deleted by a prune.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub follows_loss: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -120,7 +120,7 @@ pub struct Snapshot {
     /// The machine's short name, if several machines share its host name. Not part of the record.
     #[serde(skip)]
     pub twin: Option<String>,
-    /// The name that its host has been given since, where a command goes by that. Not part of the record.
+    /// The host's current name if it was renamed; set only by commands that follow renames. Not part of the record.
     #[serde(skip)]
     pub renamed_to: Option<String>,
     /// The key that signed the record; set when decoding. Not part of the record.
@@ -166,7 +166,7 @@ impl Snapshot {
         }
     }
 
-    /// Its host, by the name that this has now.
+    /// The current name of its host.
     pub fn current_host(&self) -> &str {
         self.renamed_to.as_deref().unwrap_or(&self.host)
     }
@@ -176,7 +176,7 @@ impl Snapshot {
         self.sources.iter().map(|shown| from_shown(shown)).collect()
     }
 
-    /// False for an import: not knowing what was excluded, it marks every directory as saved in part.
+    /// False for an import, which does not know what was excluded and so marks every directory as partially saved.
     pub fn knows_left_out(&self) -> bool {
         self.imported.is_none()
     }
@@ -208,8 +208,8 @@ impl Snapshot {
         self.origin.filter(|_| self.signer.as_ref().is_none_or(|signer| signer.role >= Role::Maintainer))
     }
 
-    /// The mark of an import, unless a writer has signed it: a stolen key could keep the real snapshot from
-    /// being imported, and its own from being forgotten.
+    /// The import metadata, unless a writer signed it. Otherwise an attacker with a stolen key could block the import
+    /// of the real snapshot, and keep forged snapshots from being forgotten.
     pub fn believed_import(&self) -> Option<&Imported> {
         self.imported.as_ref().filter(|_| self.signer.as_ref().is_none_or(|by| by.role >= Role::Maintainer))
     }
@@ -272,7 +272,7 @@ pub struct Imported {
     pub from: String,
     /// The snapshot's id there, or the archive's name.
     pub name: String,
-    /// A hash of what the snapshot is, by which it is recognised when it is met again.
+    /// A hash that identifies the source snapshot, so that it is not imported twice.
     pub identity: String,
 }
 
@@ -360,7 +360,7 @@ pub enum Suspicion {
     ManyBytes,
     Incompressible,
     Disguised,
-    /// A sign that only a later release knows.
+    /// A reason added by a later release.
     #[serde(other)]
     Other,
 }
@@ -409,7 +409,7 @@ pub enum SnapshotError {
 }
 
 impl SnapshotError {
-    /// Whether the store does not hand the record out, which says nothing about its state.
+    /// Whether the store refuses to return the record, which may still be intact.
     pub fn is_withheld(&self) -> bool {
         matches!(self, SnapshotError::Store(error) if error.is_withheld())
     }
@@ -524,7 +524,7 @@ pub fn decode(
     if snapshot.schema != SCHEMA {
         return Err(damaged(format!("its schema is {:?}", snapshot.schema)));
     }
-    // A share that ignores case lists a folder as it was first spelled.
+    // A case-insensitive share lists a folder with the case in which it was created.
     let is_in_place = host_for_key(&snapshot.host).eq_ignore_ascii_case(host);
     if snapshot.id != *id || !is_in_place || !certificate.allows_host(&snapshot.host) {
         return Err(damaged("it is stored under another name, or was signed by another host".into()));

@@ -1,9 +1,9 @@
 //! Trees: the entries of one directory as self-contained JSON lines, sorted by name.
 //!
-//! The format is JSON so that, as a last resort, a short Python script can read it. Names and link targets
-//! that are not UTF-8 are stored in a second field as base64, so every byte survives. The change time (ctime)
-//! and inode number can change while the file stays the same, which would defeat deduplication of trees, so
-//! only the host's catalogue has them.
+//! The format is JSON so that, as a last resort, a short Python script can read it. Names and link targets that are not
+//! UTF-8 are stored in a second field as base64, so every byte survives. The change time (ctime) and inode number can
+//! change while the file stays the same, which would defeat deduplication of trees, so only the host's files cache has
+//! them.
 //!
 //! If a directory was not backed up completely, the first line of its tree lists what is missing, so that
 //! `restore --delete` spares excluded entries and a restore can report unreadable ones.
@@ -258,7 +258,7 @@ pub fn entry_lines(tree: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     (1..).zip(lines).skip(usize::from(tree.starts_with(left_out::MARK)))
 }
 
-/// What the line of a regular file tells without being decoded.
+/// The fields of a regular file's line that can be read without decoding the JSON.
 #[derive(Clone, Copy)]
 pub struct Glance<'a> {
     pub name: &'a [u8],
@@ -303,7 +303,7 @@ pub fn decode_entry(text: &[u8], number: usize) -> Result<Entry, TreeError> {
     if text.len() > limits::TREE_LINE_MAX_BYTES {
         return Err(fail("it exceeds the length limit of lines"));
     }
-    // Given bytes, the parser would check each key and each value apart.
+    // Given bytes, the parser would validate the UTF-8 of each key and value separately.
     let text = std::str::from_utf8(text).map_err(|_| fail("it is not UTF-8"))?;
     let line: Line<'_> =
         serde_json::from_str(text).map_err(|source| TreeError::Syntax { line: number, source })?;
@@ -406,7 +406,7 @@ impl Entry {
         Self::bare(name, stat.kind, stat.mode12, (stat.uid, stat.gid), stat.mtime)
     }
 
-    /// An entry with no more than every entry has.
+    /// An entry with only the mandatory fields.
     pub fn bare(name: &[u8], kind: EntryKind, mode: u32, (uid, gid): (u32, u32), mtime: Timestamp) -> Self {
         Self {
             name: name.to_vec(),

@@ -57,7 +57,7 @@ impl DeviceError {
     }
 }
 
-/// What the caller is told, and how it stops the work.
+/// Progress reporting and cancellation.
 #[derive(Clone, Copy)]
 pub struct Watch<'a> {
     pub monitor: &'a dyn Monitor,
@@ -72,7 +72,7 @@ pub struct Target<'a> {
     device: Device,
 }
 
-/// Where a device is not what the snapshot has.
+/// The parts of a device that differ from the snapshot.
 #[derive(Clone, Debug, Default)]
 pub struct Differences {
     /// The numbers of the chunks, ascending.
@@ -104,8 +104,8 @@ impl Lost {
 }
 
 impl<'a> Target<'a> {
-    /// Opens the device at `path` for the file `entry`, unless it is protected, in use, too small, or of no use
-    /// with these bytes.
+    /// Opens the device at `path` for the file `entry`, unless it is protected, in use, too small, or incompatible with
+    /// the image.
     pub fn open(
         repository: &'a IndexedRepository,
         entry: &'a Entry,

@@ -1,9 +1,8 @@
 //! Executes a plan: runs its steps in order.
 //!
-//! The steps, in order: make directories writable, delete strays, create directories, create entries without
-//! contents, compare existing files, write contents, create hard links, verify, set immutable and append-only
-//! flags, set directory metadata (deepest first), and check timestamps that the target may be unable to
-//! store.
+//! The steps, in order: make directories writable, delete extraneous files, create directories, create entries without
+//! contents, compare existing files, write contents, create hard links, verify, set immutable and append-only flags,
+//! set directory metadata (deepest first), and check timestamps that the target may be unable to store.
 
 pub(super) mod access;
 pub(super) mod compare;

@@ -1,8 +1,8 @@
-//! What every restore must be told before it is planned, and the restores that are refused as a whole.
+//! The safety settings that every restore needs before planning, and the checks that refuse a restore entirely.
 //!
-//! None of these types has a default: a caller of `plan` cannot leave a guard out. What is refused here is
-//! most likely a mistake. Whatever passes still harms nothing that is protected, because the walk spares it
-//! entry by entry (`spared`).
+//! None of these types has a default: a caller of `plan` cannot leave a guard out. What is refused here is most likely
+//! a mistake. Whatever passes still harms nothing that is protected, because the planner skips protected entries one by
+//! one.
 
 pub(super) mod marks;
 pub(super) mod spared;
@@ -30,8 +30,8 @@ pub struct Guards<'a> {
     pub typed_excludes: &'a [String],
 }
 
-/// The local files that backups and recoveries depend on. They are recognised by device and inode, so links
-/// and bind mounts do not matter, not even those of a part. No restore deletes any of them.
+/// The local files that backups and recoveries depend on. They are recognised by device and inode, so links and bind
+/// mounts do not matter, even bind mounts of a subdirectory. No restore deletes any of them.
 #[derive(Clone, Debug)]
 pub struct Protected {
     /// The directories of the repository in use and of its replicas. Nothing is written there.

@@ -11,7 +11,7 @@
 //! `plan` is the only way to write files at a target, and requires its guards: what must be protected
 //! (`guard`), and how far the snapshot's author is trusted (`trust`). `device` requires the same for a disk.
 //!
-//! Prioritisation, drills and drill evidence belong to higher floors; printing belongs to `cli`.
+//! Prioritisation, drills and drill evidence belong to higher layers; printing belongs to `cli`.
 
 pub mod cold;
 pub mod databases;

@@ -118,7 +118,7 @@ pub struct Counts {
     pub packs: u64,
 }
 
-/// Has the trees fetched ahead, unless `selection` is narrow. [`plan`] does so itself; call it to read trees earlier.
+/// Starts prefetching the trees, unless `selection` is narrow. [`plan`] does so itself; call it to read trees earlier.
 pub fn announce_trees(source: &dyn Source, selection: &Selection) {
     if selection.subpath.is_none() && selection.include.is_empty() {
         source.expect_all_trees();

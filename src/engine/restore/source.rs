@@ -63,7 +63,7 @@ pub trait Source: Sync {
         Box::new(std::iter::once(self.resolve(list)))
     }
     fn locate(&self, id: &ChunkId) -> Result<Location, SourceError>;
-    /// Makes [`Source::locate`] go by the whole index from here on.
+    /// Makes [`Source::locate`] use the full index from here on.
     fn complete_index(&self) -> Result<(), SourceError> {
         Ok(())
     }

@@ -1,9 +1,8 @@
-//! The catalogue: a local record of the previous backup, which saves reading unchanged files.
+//! The files cache: a local record of the previous backup, which saves reading unchanged files.
 //!
-//! A writer cannot read old trees, because they are sealed to the recovery keys. The catalogue therefore
-//! stores each directory's tree chunks, and each entry's metadata and encoded tree line. An unchanged entry's
-//! line is copied, and an unchanged directory's tree is reused whole, so an unchanged entry costs one
-//! `statx`.
+//! A writer cannot read old trees, because they are sealed to the recovery keys. The files cache therefore stores each
+//! directory's tree chunks, and each entry's metadata and encoded tree line. An unchanged entry's line is copied, and
+//! an unchanged directory's tree is reused whole, so an unchanged entry costs one `statx`.
 //!
 //! The file is written in one pass and has a checksum for each record. It is only a cache: a damaged record
 //! counts as missing, and its files are read again.
@@ -39,7 +38,7 @@ const FOOTER_BYTES: usize = 48;
 /// byte that is set if the next backup may copy the line.
 const ENTRY_HEADER_BYTES: usize = StatKey::BYTES + 7;
 
-/// Identifies the previous backup, and lists the conditions under which the catalogue is still valid.
+/// Identifies the previous backup, and lists the conditions under which the files cache is still valid.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Description {
     pub repository: String,
@@ -60,12 +59,12 @@ pub struct Description {
     /// Display paths of the sources and disks that the backup reported as missing.
     #[serde(default)]
     pub missing: Vec<String>,
-    /// `None` in catalogues of earlier releases.
+    /// `None` in files caches of earlier releases.
     #[serde(default)]
     pub lineage: Option<Lineage>,
 }
 
-/// Whose catalogue it is, so that a backup with other sources can find it.
+/// The host and job that own a files cache, so that a backup with other sources can find it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lineage {
     pub host: String,
@@ -88,7 +87,8 @@ pub struct StatKey {
     mtime: Timestamp,
     ctime: Timestamp,
     rdev: (u32, u32),
-    /// No metadata, and not compared. It is stored above `kind`, so an earlier release reads the file again.
+    /// Not metadata, and not compared. It is stored in the high bits of the `kind` byte, so an earlier release reads
+    /// the file again.
     pub texture: Texture,
 }
 
@@ -141,7 +141,7 @@ impl StatKey {
         self.size
     }
 
-    /// This key for contents that were read under `other`, with its change time and texture.
+    /// This key for contents that were read under `other`, with its change time and content class.
     pub fn with_contents_of(self, other: &Self) -> Self {
         Self { ctime: other.ctime, texture: other.texture, ..self }
     }
@@ -151,7 +151,7 @@ impl StatKey {
         self.matches(other, Leniency { ignore_ctime: true, ignore_inode: false })
     }
 
-    /// True if the keys are equal, apart from the fields that `leniency` ignores.
+    /// True if the keys are equal, apart from the ignored fields.
     pub fn matches(&self, other: &Self, leniency: Leniency) -> bool {
         let mut other = Self { texture: self.texture, ..*other };
         if leniency.ignore_ctime {
@@ -199,17 +199,17 @@ impl StatKey {
     }
 }
 
-/// Where the catalogues are, given the repository's state directory.
+/// The directory of the files caches, given the repository's state directory.
 pub fn directory(state_dir: &Path) -> PathBuf {
     state_dir.join("catalogues")
 }
 
-/// The catalogue of the job with this key.
+/// The files cache of the job with this key.
 pub fn path_of(state_dir: &Path, job: &str) -> PathBuf {
     directory(state_dir).join(format!("{job}.cat"))
 }
 
-/// Whether `path` is named like a finished catalogue.
+/// Whether `path` is named like a finished files cache.
 pub fn is_one(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "cat")
 }
@@ -221,7 +221,7 @@ pub fn path_hash(path: &[u8]) -> [u8; 16] {
     hash
 }
 
-/// The previous backup's catalogue, open for look-ups from any thread.
+/// The previous backup's files cache, open for look-ups from any thread.
 pub struct Catalogue {
     map: Mapped,
     /// Bytes of records read since the map's memory was last released.
@@ -253,7 +253,7 @@ pub struct EntryRecord<'a> {
 }
 
 impl Catalogue {
-    /// Opens the catalogue at `path`; `None` if there is no usable one.
+    /// Opens the files cache at `path`; `None` if there is no usable one.
     pub fn open(path: &Path) -> Option<Self> {
         let map = Mapped::open(path, u64::MAX).ok()?;
         let (rest, footer) = map.split_at_checked(map.len().checked_sub(FOOTER_BYTES)?)?;

@@ -87,7 +87,7 @@ impl Drop for Folder {
     }
 }
 
-/// Reopens the directory at `place`, without following symlinks below its root.
+/// Reopens the directory at the given path, without following symlinks below its root.
 pub fn reopen(place: &Place) -> SysResult<DirHandle> {
     let root = Path::new(OsStr::from_bytes(place.root_path()));
     patiently(|| DirHandle::open_root(root)?.reopen(place))

@@ -96,7 +96,7 @@ impl Walk<'_> {
         }
     }
 
-    /// Lists the directory at `place` again, by the same rules.
+    /// Lists a directory again, by the same rules.
     pub fn list_again(&self, place: &Place, filter: &Arc<DirFilter>) -> SysResult<Scanned> {
         self.list_inside(reopen(place)?, &place.path(), filter, Named::new())
     }
@@ -247,7 +247,7 @@ impl Walk<'_> {
     }
 }
 
-/// The entries in order. A long listing gives its memory back on the way.
+/// The entries in order. A long listing is shrunk as it is consumed.
 fn consumed(mut entries: Vec<Listed>) -> impl Iterator<Item = Listed> {
     entries.reverse();
     std::iter::from_fn(move || {

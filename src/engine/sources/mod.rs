@@ -1,7 +1,7 @@
-//! Above `repo`, below floor 6: the files of this machine as a backup sees them.
+//! The files of this machine as a backup sees them.
 //!
-//! The walk decides which entries belong to a backup, and the catalogue records which file was saved with
-//! which contents. `diff` and `restore` ask the same questions, and get the backup's own answers.
+//! The walk decides which entries belong to a backup, and the files cache records which file was saved with which
+//! contents. `diff` and `restore` use the same code, so they agree with the backup.
 
 pub mod catalogue;
 pub mod folder;

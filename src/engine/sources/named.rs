@@ -1,7 +1,7 @@
 //! Lists of sources, as `find` prints them or as people write them.
 //!
-//! A name is taken as it stands wherever it can be: programs write most lists, and file names may have blanks
-//! at either end, or begin with `#`. Only a line that names nothing is read as a person would mean it.
+//! A name is taken literally if possible: programs write most lists, and file names may have blanks at either end, or
+//! begin with `#`. Only a line that names no existing file is trimmed, or treated as a comment.
 
 use std::path::{Path, PathBuf};
 

@@ -1,8 +1,8 @@
-//! Recognises a file as the very one that a backup has read, so that it need not be read again.
+//! Detects that a file is unchanged since a backup read it, so that it need not be read again.
 //!
-//! Size and modification time prove nothing: builds give every version the same. Neither does a change time
-//! before the backup, because another directory may have been moved into place. The proof is the inode number
-//! and change time in a catalogue, on a file system that tracks changes.
+//! Size and modification time prove nothing: reproducible builds can give every version the same values. Neither does a
+//! change time before the backup, because another directory may have been moved into place. The proof is the inode
+//! number and change time in a files cache, on a file system that tracks changes.
 
 use std::fs;
 use std::ops::Range;
@@ -13,15 +13,15 @@ use crate::sources::catalogue::{self, Catalogue, Leniency, StatKey};
 use crate::sys::dir::DirHandle;
 use crate::sys::stat::Stat;
 
-/// For each catalogue, where the entries of one directory lie that have not been passed yet.
+/// For each files cache, the byte range of one directory's remaining entries.
 type Rests = Vec<Range<usize>>;
 
-/// The last backup of each job on this machine.
+/// Compares files with the files caches of all jobs on this machine.
 pub struct Saved {
     directory: PathBuf,
-    /// Opened at the first question.
+    /// Opened on the first query.
     catalogues: Option<Vec<Catalogue>>,
-    /// The directory of the last question, and those of its ancestors that were asked about.
+    /// The directory of the last query, and its ancestors that were queried before.
     open: Vec<(Vec<u8>, Rests)>,
 }
 
@@ -31,8 +31,8 @@ impl Saved {
         Self { directory: catalogue::directory(state_dir), catalogues: None, open: Vec::new() }
     }
 
-    /// Whether the file `stat` in `dir` is known to have the contents and extended attributes of `entry`,
-    /// which is at `path` in a snapshot. Ask in the order of a walk.
+    /// Whether the file `stat` in `dir` is known to have the contents and extended attributes of `entry`, which is at
+    /// `path` in a snapshot. Call it in walk order.
     pub fn has(&mut self, path: &[u8], entry: &Entry, dir: &DirHandle, stat: &Stat) -> bool {
         let key = StatKey::of(stat);
         let parent = &path[..path.iter().rposition(|byte| *byte == b'/').unwrap_or(0)];
@@ -47,7 +47,7 @@ impl Saved {
         lines.any(|saved| saved.is_ok_and(is_entry)) && dir.tracks_changes_of(stat)
     }
 
-    /// Each catalogue, with what is left of its record of the directory `path`, which is empty for `/`.
+    /// Each files cache, with its remaining entries for the directory `path`, which is empty for `/`.
     fn records(&mut self, path: &[u8]) -> impl Iterator<Item = (&Catalogue, &mut Range<usize>)> {
         let catalogues = self.catalogues.get_or_insert_with(|| {
             let files = fs::read_dir(&self.directory).into_iter().flatten().flatten();

@@ -12,7 +12,7 @@ use crate::sys::dir::Listed;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::stat::Stat;
 
-/// Entries of a listing that may be used up before its memory is given back.
+/// Unused capacity, in entries, that a listing may have before it is shrunk.
 pub(super) const SLACK_MAX: usize = 8192;
 
 /// The entries of a directory that are sources or lead to sources.
@@ -74,7 +74,7 @@ pub enum Next {
 }
 
 impl Scanned {
-    /// Takes the next entry. A long listing gives its memory back on the way.
+    /// Takes the next entry. A long listing is shrunk as it is consumed.
     pub fn next_entry(&mut self) -> Option<Found> {
         if self.entries.capacity() - self.entries.len() > SLACK_MAX.max(self.entries.len() / 4) {
             self.entries.shrink_to_fit();
@@ -110,7 +110,7 @@ impl Scanned {
     }
 }
 
-/// A directory that will be needed.
+/// A pending directory listing, which any thread may produce.
 pub struct Ticket {
     state: Mutex<State>,
     changed: Condvar,

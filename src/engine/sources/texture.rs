@@ -1,4 +1,5 @@
-//! What the start and the end of a file look like. The catalogue keeps it, so that the next backup can tell an edit from encryption.
+//! Classifies a file by its first and last bytes. The files cache stores the class, so that the next backup can tell an
+//! edit from encryption.
 //!
 //! Entropy alone would not do: pictures and archives are as random as ciphertext. But they begin with a signature or with
 //! a header full of small numbers, and encryption destroys both. The test looks at a few hundred bytes of each file.
@@ -7,7 +8,7 @@ const HEAD_BYTES: usize = 2048;
 /// Fewer bytes can look random by chance.
 const START_BYTES: usize = 64;
 const WINDOW_BYTES: usize = 256;
-/// So many zeros in the first bytes make them a header.
+/// With this many zeros, the first bytes count as a header.
 const HEADER_ZEROS: usize = 12;
 /// The signatures of compressed formats. 7-Zip is missing because its start does not show whether it has a password.
 const COMPRESSED: [&[u8]; 27] = [
@@ -40,17 +41,17 @@ const COMPRESSED: [&[u8]; 27] = [
     b"\x1a\x45\xdf\xa3",
 ];
 
-/// The numbers are stored in catalogues.
+/// The numbers are stored in files caches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Texture {
-    /// An earlier release has read the file.
+    /// Not classified, because an earlier release read the file.
     #[default]
     Unknown = 0,
     /// Empty, or nothing but zeros.
     Blank = 1,
     /// Text, or a known compressed format.
     Readable = 2,
-    /// Anything else that is not noise.
+    /// Anything else that is not high-entropy data.
     Binary = 3,
     Noise = 4,
 }
@@ -81,9 +82,9 @@ impl Texture {
         Self::of_ends(head, &rest[rest.len().saturating_sub(WINDOW_BYTES)..])
     }
 
-    /// Text that ends in noise is not readable: some ransomware spares the start.
+    /// Text that ends in high-entropy data does not count as readable: some ransomware leaves the start unencrypted.
     fn of_ends(head: &[u8], tail: &[u8]) -> Self {
-        // ASCII has too few values to look random, and is told much faster.
+        // ASCII has too few values to look random, and is much faster to detect.
         let ends_in_noise = || tail.len() == WINDOW_BYTES && !tail.is_ascii() && is_random(tail);
         match Texture::of(head) {
             Texture::Readable if ends_in_noise() && !is_compressed(head) => Texture::Binary,

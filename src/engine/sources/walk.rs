@@ -146,7 +146,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// True if less than one of so many equal `parts` of the budget is in use.
+    /// True if less than 1/`parts` of the budget is in use.
     fn has_room(&self, parts: usize) -> bool {
         self.dirs_ahead.load(Ordering::Relaxed) * parts < DIRS_AHEAD_MAX.min(self.folders.max() / 2)
             && self.entries_ahead.load(Ordering::Relaxed) * parts < ENTRIES_AHEAD_MAX
@@ -187,7 +187,7 @@ impl<'a> Walk<'a> {
             _ => None,
         });
         let mut stack = self.stack.lock().unwrap_or_else(PoisonError::into_inner);
-        // What the consumer has listed by itself lies on top, for it goes in the same order.
+        // Tickets that the consumer listed itself are on top of the stack, because it uses the same order.
         while stack.pop_if(|ticket| !ticket.is_waiting()).is_some() {}
         stack.extend(tickets);
         self.wake_for(&stack, true);

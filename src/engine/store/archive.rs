@@ -123,7 +123,7 @@ pub trait Archive: Send + Sync + fmt::Debug {
     /// Whether an object may need warming up: `false` if a listing showed it readable. Sends no request.
     fn may_be_cold(&self, key: &Key) -> bool;
 
-    /// What a pack costs beyond its space, by its last listing. Sends no request.
+    /// A pack's minimum storage duration and retrieval fees, according to its last listing. Sends no request.
     fn bill(&self, _key: &Key) -> Option<Bill> {
         None
     }

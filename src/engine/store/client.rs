@@ -56,7 +56,7 @@ pub struct Client {
     looks_first: Arc<AtomicBool>,
     pub(super) recall: Option<Recall>,
     pub(super) prefetch: Prefetch,
-    /// `None` for a client that writes no side files at all.
+    /// `None` for a client that writes no sidecars.
     pub(super) share: Option<Share>,
     watch: Watch,
 }
@@ -101,7 +101,7 @@ impl Client {
         self
     }
 
-    /// Makes the client write side files, with this `share` of parity.
+    /// Makes the client write sidecars, with the given parity ratio.
     pub fn with_sides(self, share: Share, observer: Option<Observer>) -> Client {
         Client { share: Some(share), watch: Watch::new(observer), ..self }
     }
@@ -123,12 +123,12 @@ impl Client {
         self.looks_first.store(true, Ordering::Relaxed);
     }
 
-    /// Creates an object, and then its side file.
+    /// Creates an object, and then its sidecar.
     pub fn create(&self, key: &Key, body: Bytes) -> Result<(), StoreError> {
         self.create_alone(key, body.clone()).map(|()| self.add_side(key, &body))
     }
 
-    /// Creates an object whose side file the caller looks after.
+    /// Creates an object only; the caller writes its sidecar.
     pub fn create_alone(&self, key: &Key, body: Bytes) -> Result<(), StoreError> {
         if self.looks_first.load(Ordering::Relaxed) && key.is_contested() && self.stat(key).is_ok() {
             return Err(StoreError::AlreadyExists { location: self.location(), key: key.to_string() });
@@ -147,7 +147,7 @@ impl Client {
         for _ in 0..2 {
             match self.finish(self.store.create(key, body.clone())) {
                 Ok(()) => {}
-                // Some stores find out only when a name is taken.
+                // Some stores discover that they lack exclusive create only when a key already exists.
                 Err(StoreError::AlreadyExists { .. }) => return Ok(!is_lax()),
                 Err(error) => return Err(error),
             }
@@ -289,7 +289,7 @@ impl Client {
         }
     }
 
-    /// The location of each underlying store, and what its server has shown of itself if it is reached over SSH.
+    /// The location of each underlying store, and what is known about its server if it is reached over SSH.
     pub fn servers(&self) -> Vec<(String, Option<ServerFacts>)> {
         let of = |part: &Arc<dyn Store>| (part.location(), part.server());
         let Some(replicas) = self.store.replicas() else { return vec![of(&self.store)] };
@@ -325,8 +325,8 @@ impl Client {
         Ok(false)
     }
 
-    /// Whether any underlying store may have `key` in an archive class, by its last listing, or locks all that is
-    /// needed. Sends no request.
+    /// Whether any underlying store has a lock policy or, according to its last listing, may have `key` in an archive
+    /// class. Sends no request.
     pub fn is_archived_or_renewed(&self, key: &Key) -> bool {
         self.parts().iter().any(|part| {
             part.archive().is_some_and(|archive| archive.may_be_cold(key))
@@ -334,7 +334,7 @@ impl Client {
         })
     }
 
-    /// Whether any underlying store has a bill for the pack `key` that `matters`. Sends no request.
+    /// Whether any underlying store has billing terms for the pack `key` that satisfy `matters`. Sends no request.
     pub fn has_bill(&self, key: &Key, matters: impl Fn(Bill) -> bool) -> bool {
         self.parts().iter().filter_map(|part| part.archive()?.bill(key)).any(matters)
     }
@@ -381,7 +381,7 @@ impl Client {
         })
     }
 
-    /// Lets another thread `create` the object `key` of `bytes`.
+    /// Runs `create` on a new thread. `key` and `bytes` are the object's name and size.
     pub(super) fn on_a_thread(
         &self,
         key: &Key,

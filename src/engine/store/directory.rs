@@ -50,9 +50,9 @@ const DRAFT: &str = "write-";
 /// Time without progress after which an unfinished write counts as abandoned. A writer that was only
 /// suspended, or whose clock is behind, finds its file gone and writes it again.
 pub(super) const ABANDONED_AFTER: Duration = Duration::from_secs(5 * 60);
-/// Larger reads must be able to fail for lack of memory.
+/// Maximum size of a pooled read buffer. Larger reads allocate fallibly.
 const POOLED_MAX_BYTES: u64 = 64 << 20;
-/// No key has more folders below its first.
+/// Maximum directory depth of a key, below its top-level directory.
 const FOLDER_DEPTH_MAX: u32 = 4;
 /// The folder that mkfs creates at the root of a file system.
 const LOST_AND_FOUND: &str = "lost+found";
@@ -121,9 +121,9 @@ fn make_root(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Opens the folders of a shared repository to its group, where a run with too few rights has left them private.
+/// Restores group access to directories of a shared repository that an unprivileged run left private.
 fn share_again(root: &TargetDir, sharing: &Sharing) {
-    // What is no repository of ours stays as it is.
+    // Leave a directory that is not a repository untouched.
     let has = |kind: &ObjectKind| matches!(root.look(kind.top().as_bytes()), Ok(Some(_)));
     let is_ours = || has(&ObjectKind::Config) && [ObjectKind::Pack, ObjectKind::Epoch].iter().any(has);
     if sharing.is_for_group() && is_ours() {
@@ -192,8 +192,8 @@ impl Inner {
         self.durable.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes an object. On a full disk, releases the reserved space and retries if `key` may use it, as may
-    /// a repair.
+    /// Writes an object. On a full disk, releases the reserved space and retries if `key` may use it or the write is a
+    /// repair.
     fn write(&self, key: &Key, body: &Bytes, replace: bool) -> SysResult<()> {
         let is_full = |error: &SysError| {
             matches!(error.io_kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
@@ -205,7 +205,8 @@ impl Inner {
             self.has_session.store(true, Ordering::Relaxed);
             reserve::provide(&self.root, &self.location, &self.sharing, Urgency::ForOnePrune);
         }
-        // A collection cannot end without its new index, and the next cannot begin.
+        // Garbage collection needs the reserve for its merged index: without that, it cannot finish and the next cannot
+        // start.
         let is_merged = key.kind() == ObjectKind::Segment && !self.has_session.load(Ordering::Relaxed);
         match self.try_write(key, body, replace) {
             Err(error) if was_swept(&error) => self.try_write(key, body, replace),
@@ -321,9 +322,9 @@ impl Inner {
         }
     }
 
-    /// Adds the objects of one folder to `found` and its subfolders to `pending`. `folder` ends in `/`. Names
-    /// that are not valid keys are skipped. What is no regular file is listed as empty, so that its reader
-    /// names it; a link that may hide a whole folder fails the listing.
+    /// Adds the objects of one folder to `found` and its subfolders to `pending`. `folder` ends in `/`. Names that are
+    /// not valid keys are skipped. Anything but a regular file is listed with size 0, so that reading it reports the
+    /// error; a link that may hide a whole folder fails the listing.
     fn list_folder(
         &self,
         folder: &str,
@@ -346,7 +347,7 @@ impl Inner {
         };
         for unseen in listing.errors.into_iter().filter(|one| one.error.kind() != io::ErrorKind::NotFound) {
             let (error, name) = (failed(unseen.error), String::from_utf8_lossy(&unseen.name));
-            // A file whose inode is damaged costs only itself.
+            // A damaged inode affects only that file, not the whole listing.
             if unseen.kind != Some(FileKind::File) || !error.is_of_disk() {
                 return Err(error);
             }
@@ -373,7 +374,7 @@ impl Inner {
         Ok(())
     }
 
-    /// Only for finding out what a link is: nothing is read or written by this path.
+    /// Only for inspecting symlinks: nothing is read or written through this path.
     fn path(&self, below: &str) -> PathBuf {
         Path::new(&self.location).join(below)
     }

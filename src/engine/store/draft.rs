@@ -13,13 +13,13 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::side::{self, file};
 
-/// A store's own place for an unfinished object. Dropping it leaves nothing behind.
+/// A store's temporary storage for an unfinished object. Dropping it leaves nothing behind.
 pub trait Spool: Send + Sync + fmt::Debug {
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), StoreError>;
 
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), StoreError>;
 
-    /// Makes it an object, as [`crate::store::Store::create`] does.
+    /// Commits the contents as an object, as [`crate::store::Store::create`] does.
     fn create(self: Box<Self>) -> Result<(), StoreError>;
 }
 
@@ -87,7 +87,7 @@ impl Draft {
     }
 }
 
-/// Makes `spool` the object `key` of `len` bytes, and then creates its side file, which is spooled too.
+/// Commits `spool` as the object `key` of `len` bytes, and then creates its sidecar, which is spooled too.
 fn create_spooled(client: &Client, key: &Key, spool: Box<dyn Spool>, len: u64) -> Result<(), StoreError> {
     let Some((layout, side_key)) = client.layout_of(key, len).zip(side::key_of(key)) else {
         return spool.create();

@@ -46,7 +46,7 @@ pub enum StoreError {
         if location.starts_with("s3://") { "raise the bucket's quota for a moment, because even deleting writes a few records; then " } else { "" }
     )]
     Full { location: String, key: String },
-    /// `lifeboat serve` takes no more from this host.
+    /// This host has exceeded its quota on `lifeboat serve`.
     #[error("{why} ({location})")]
     OverQuota { location: String, why: String },
     #[error("{location}: no permission to {action} {key}{}; {}", quoted(said), rights(location))]
@@ -54,7 +54,7 @@ pub enum StoreError {
         location: String,
         key: String,
         action: &'static str,
-        /// The server's reason, which may be a spending cap and no matter of rights; empty if it gave none.
+        /// The server's reason, which may be a spending cap rather than a missing permission; empty if it gave none.
         said: Box<str>,
     },
     #[error(
@@ -91,7 +91,7 @@ pub enum StoreError {
     /// Credentials have expired, or could not be renewed. The next attempt asks for new ones.
     #[error("{location}: {why}")]
     Expired { location: String, why: String },
-    /// A read failed after part of its bytes had arrived. `remote` goes on from there.
+    /// A read failed after part of its bytes had arrived. `remote` resumes from that offset.
     #[error(transparent)]
     CutOff(Box<CutOff>),
     /// Any other error that the server returned.
@@ -122,7 +122,7 @@ pub enum StoreError {
     InvalidKey { key: String, why: &'static str },
 }
 
-/// The beginning of a read that broke off.
+/// The bytes received before a read failed.
 pub struct CutOff {
     pub cause: StoreError,
     pub received: Bytes,
@@ -152,7 +152,7 @@ fn quoted(said: &str) -> String {
     if said.is_empty() { String::new() } else { format!(" (the server says: {said})") }
 }
 
-/// The other meaning of an SFTP address, which is restic's.
+/// Suggests the home-relative form of an SFTP address, which is how restic interprets it.
 fn below_home(location: &str) -> String {
     let parts = location.strip_prefix("sftp://").and_then(|rest| rest.split_once('/'));
     let advice = |(machine, path): (&str, &str)| {
@@ -198,12 +198,12 @@ fn describe(location: &str, key: &str, action: &str, why: io::ErrorKind) -> Stri
     }
 }
 
-/// Why a link in the place of a folder fails a listing, and what to do.
+/// The message for a listing that finds a symlink where a directory should be.
 pub const LINK: &str = "it is a symbolic link, and links in a repository are not followed; put the directory \
                         back, or mount it there with `mount --bind`";
 
 impl StoreError {
-    /// The error of a listing that has met the link `key`.
+    /// The error for a listing that found a symlink at `key`.
     pub fn link(location: &str, key: &str) -> Self {
         StoreError::Refused { location: location.to_owned(), key: key.to_owned(), why: LINK }
     }
@@ -247,7 +247,7 @@ impl StoreError {
         matches!(self, StoreError::Io { action, .. } if *action == Action::Get.as_str()) && self.is_of_disk()
     }
 
-    /// Whether the store has the object and does not hand it out, which says nothing about its state.
+    /// Whether the read was denied or the object is in cold storage. Neither implies damage.
     pub fn is_withheld(&self) -> bool {
         matches!(self, StoreError::Denied { .. } | StoreError::Cold { .. })
     }
@@ -282,7 +282,7 @@ impl StoreError {
         )
     }
 
-    /// This failure of a read, with the bytes that had arrived of the `announced_bytes`.
+    /// Attaches the bytes received so far to a transient read error, so that the read can be resumed.
     pub fn after(self, received: Bytes, announced_bytes: u64) -> Self {
         let is_part = !received.is_empty() && (received.len() as u64) < announced_bytes;
         if is_part && self.is_transient() {

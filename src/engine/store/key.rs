@@ -49,7 +49,7 @@ impl Key {
         self.kind().traits().is_contested
     }
 
-    /// True for a file that a file manager or a NAS leaves wherever it looks. Listings leave these out.
+    /// True for metadata files that file managers and NAS devices create, such as `.DS_Store`. Listings omit them.
     pub fn is_litter(&self) -> bool {
         let (folder, name) = self.split();
         is_litter_file(name) || folder.split('/').any(is_litter_folder)

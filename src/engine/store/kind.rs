@@ -1,8 +1,8 @@
 //! The kinds of object in a repository: the one list, and what a store needs to know of each.
 //!
-//! Every operation that treats kinds differently matches [`ObjectKind`] without `_`, so a new kind does not
-//! compile until each has said what it does with it. No other file spells a prefix. Whether one object is
-//! still needed is a different question, which `maintain::needs` answers.
+//! Every operation that treats kinds differently matches [`ObjectKind`] without `_`, so a new kind does not compile
+//! until each of them handles it. Key prefixes are defined only here. Whether one object is still needed is a different
+//! question, which `maintain::needs` answers.
 
 /// Declares the enum with its prefixes, so that no kind can be missing from `ALL`.
 macro_rules! kinds {
@@ -36,7 +36,7 @@ kinds! {
     Segment = "index/",
     Snapshot = "snapshots/",
     Session = "sessions/",
-    /// A record of garbage collection, or a list that one names.
+    /// A garbage collection record, or a list that such a record refers to.
     Epoch = "epochs/",
     Decision = "decisions/",
     HostNote = "hosts/",
@@ -46,30 +46,30 @@ kinds! {
     /// A file of a database's log.
     Log = "wal/",
     Probe = "probe/",
-    /// What a repair has replaced.
+    /// An object that a repair has replaced.
     Aside = "aside/",
-    /// The side file of an object of another kind: its spare copy or its parity.
+    /// The sidecar of an object of another kind: its spare copy or its parity.
     Parity = "parity/",
     /// What `prune` derives from the index and the snapshots, so that readers need not fetch them all.
     Lookup = "lookup/",
-    /// What stops the writers of the first release.
+    /// A marker that stops writers of the first release.
     Barrier = "gc/",
-    /// What those writers left on stores without conditional writes.
+    /// A claim that a first-release writer left on a store without conditional writes.
     EarlyClaim = "claims/",
     /// Not part of a repository.
     Foreign = "",
 }
 
-/// Ends the key of a spare copy that lies beside its original.
+/// The key suffix of a spare copy that is stored next to its original.
 pub const SPARE_SUFFIX: &str = ".spare";
-/// The config's spare copy lies among the slots, so that whoever may write keys can write it.
+/// The config's spare copy is stored with the key slots, so that whoever may write keys can write it.
 pub const CONFIG_SPARE: &str = "keys/config.spare";
 
 /// Whether Object Lock covers a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Locking {
     Always,
-    /// The bucket policies of earlier releases do not allow it. That costs the lock, and never the object.
+    /// Bucket policies of earlier releases deny the lock. The object is then written unlocked.
     IfAllowed,
     Never,
 }
@@ -81,13 +81,13 @@ pub enum Rank {
     Index,
     Records,
     Commit,
-    /// It makes a place a repository.
+    /// The config marks a location as a repository.
     Config,
     /// Nothing refers to it, so nothing waits for it.
     Side,
 }
 
-/// What the side file of an object holds.
+/// What an object's sidecar contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
     /// A copy, on every store.
@@ -99,13 +99,13 @@ pub enum Side {
 /// One row of the table of kinds.
 #[derive(Clone, Copy, Debug)]
 pub struct Traits {
-    /// It is what was backed up: nothing else can stand in for it, and only a clearance deletes it.
+    /// Backed-up data: it cannot be regenerated, and deleting it requires a clearance.
     pub is_data: bool,
     /// Nothing depends on it once the command that wrote it has ended.
     pub is_temporary: bool,
     /// Several hosts may try to create one key, so that one has to win. Other names are used once.
     pub is_contested: bool,
-    /// A copy lies beside it, under a key of the same kind.
+    /// A spare copy is stored next to it, under a key of the same kind.
     pub has_spare: bool,
     /// See `store::side`, which gives spares to packs of trees too.
     pub side: Option<Side>,
@@ -156,9 +156,9 @@ impl ObjectKind {
             Self::Probe => Traits { is_temporary: true, frees_room: true, ..unlocked },
             Self::Barrier => Traits { rank: Rank::Commit, ..unlocked },
             Self::EarlyClaim => Traits { is_temporary: true, ..unlocked },
-            // Its object is locked, and `repair` makes it again from that.
+            // The original is locked, and `repair` regenerates the sidecar from it.
             Self::Parity => Traits { is_contested: false, is_bulk: true, rank: Rank::Side, ..unlocked },
-            // Readers do without it, and `prune` makes it again.
+            // Optional for readers, and `prune` regenerates it.
             Self::Lookup => Traits { is_temporary: true, is_contested: false, rank: Rank::Side, ..unlocked },
             Self::Aside | Self::Foreign => unlocked,
         }

@@ -1,8 +1,8 @@
 //! The object store trait with its written contract, backends and wrappers.
 //!
-//! A store is deliberately simple: it keeps named, immutable byte strings and knows nothing of packs or
-//! encryption. It may be hostile, so the floors above check every byte it returns. Retries, replicas and
-//! limits are wrappers around the trait, not backend options.
+//! A store is deliberately simple: it keeps named, immutable byte strings and knows nothing of packs or encryption. It
+//! may be hostile, so the layers above check every byte it returns. Retries, replicas and limits are wrappers around
+//! the trait, not backend options.
 
 pub mod action;
 pub mod archive;
@@ -83,7 +83,7 @@ pub struct ObjectMeta {
     pub modified: Option<Timestamp>,
 }
 
-/// A place that stores objects.
+/// An object store.
 ///
 /// # The contract
 /// Every backend and wrapper must keep it; [`contract::check_contract`] tests it.
@@ -98,9 +98,9 @@ pub struct ObjectMeta {
 ///   [`client::Client::keeps_first`]). Nearly all keys are random and used once, so nothing races there. Only
 ///   the few others ([`Key::is_contested`]) need a single winner; the code that writes them says what is
 ///   unsafe on a store that does not choose one.
-/// - **Listing** returns every object under the prefix that existed during the whole call, once, sorted by
-///   key in byte order. Objects created or deleted meanwhile may be missing or included, but never cause an
-///   error. What file managers leave behind ([`Key::is_litter`]) is no object.
+/// - **Listing** returns every object under the prefix that existed during the whole call, once, sorted by key in byte
+///   order. Objects created or deleted meanwhile may be missing or included, but never cause an error. File managers'
+///   metadata files ([`Key::is_litter`]) are not listed.
 /// - **Errors.** `AlreadyExists`, `NotFound`, `TooLarge`, `ReadOnly` and `InvalidKey` mean that nothing was
 ///   changed. After any other error of `create`, `put` or `delete` the outcome is unknown: the operation may
 ///   have succeeded, and a repetition may find the result of the first attempt.
@@ -143,8 +143,8 @@ pub trait Store: Send + Sync + fmt::Debug {
         None
     }
 
-    /// Does what must precede a request and may take much longer than one, such as getting credentials. The
-    /// operations do it themselves if need be; `remote` calls this first, so that it is not timed as a stall.
+    /// Performs slow setup that must precede a request, such as getting credentials. The operations do it themselves if
+    /// need be; `remote` calls this first, so that it is not timed as a stall.
     fn prepare(&self) -> Option<StoreFuture<'_, ()>> {
         None
     }
@@ -155,7 +155,7 @@ pub trait Store: Send + Sync + fmt::Debug {
         self.blocking().is_some_and(BlockingStore::is_lax_now)
     }
 
-    /// What a server that is reached over SSH has shown of itself so far. Wrappers forward this call.
+    /// What is known so far about a server that is reached over SSH. Wrappers forward this call.
     fn server(&self) -> Option<ServerFacts> {
         None
     }
@@ -198,7 +198,7 @@ pub trait BlockingStore: Send + Sync + fmt::Debug {
     fn is_lax_now(&self) -> bool {
         false
     }
-    /// A place for the object `key` while it is written, if the store has one.
+    /// Temporary storage for the object `key` while it is written, if the store supports that.
     fn spool_now(&self, _key: &Key) -> Option<Box<dyn Spool>> {
         None
     }

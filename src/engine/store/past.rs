@@ -22,7 +22,7 @@ use crate::store::{ObjectMeta, Store, StoreFuture};
 
 type Folder = BTreeMap<Key, Held>;
 
-/// One version of an object, and the store that has it. A store without versions gives its only one.
+/// One version of an object, and the store that has it. An unversioned store has just one.
 #[derive(Clone, Debug)]
 pub struct Held {
     pub store: Arc<dyn Store>,
@@ -33,7 +33,7 @@ pub struct Held {
 #[derive(Clone, Debug)]
 pub struct PastStore {
     inner: Arc<dyn Store>,
-    /// `None` if the versions were chosen: then the folder without a name has them all.
+    /// `None` if the versions were chosen explicitly; they are then all cached under the empty prefix.
     time: Option<Timestamp>,
     shown: String,
     folders: Arc<Mutex<HashMap<String, Arc<OnceCell<Folder>>>>>,

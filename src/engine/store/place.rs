@@ -23,7 +23,7 @@ pub enum Place {
     Ssh(Box<SshAddress>),
 }
 
-/// The forms of an address, for a question.
+/// The accepted address forms, for prompts.
 pub const FORMS: &str = "a directory on another disk, sftp://USER@HOST/PATH, or s3://BUCKET/PREFIX";
 
 /// The kind of store that an address or a store's `location` begins with, even if the rest of it is wrong.
@@ -70,7 +70,7 @@ pub struct AccessKey {
 }
 
 impl Place {
-    /// What its store will call itself.
+    /// The location that the opened store will report.
     pub fn location(&self) -> String {
         match self {
             Place::Directory(path) => {
@@ -81,7 +81,8 @@ impl Place {
         }
     }
 
-    /// The key by which this process opens the place, if it needs one. `client` waits for the answer.
+    /// The access key that this process uses for the location, if it needs one. The lookup runs on the runtime of
+    /// `client`.
     pub fn access_key(self, tuning: &Tuning, client: &Client) -> Result<Option<AccessKey>, StoreError> {
         let options = match self {
             Place::S3(options) => tuning.complete(*options),
@@ -97,7 +98,7 @@ impl Place {
     }
 }
 
-/// `None` if `url` is no bucket's address; the error says what is wrong with it.
+/// `None` if `url` is not an S3 URL; the error says what is wrong with it.
 pub fn bucket(url: &str) -> Option<Result<S3Options, String>> {
     url.strip_prefix(S3).map(S3Options::parse)
 }
@@ -108,7 +109,7 @@ pub fn bucket_options(url: &str) -> impl Iterator<Item = (&str, &str)> {
     options.split('&').filter_map(|option| option.split_once('='))
 }
 
-/// The place that `url` names; `Unsupported` if it names none.
+/// Parses `url`; `Unsupported` if it is not a valid location.
 pub fn parse(url: &str) -> Result<Place, StoreError> {
     let place = match url.split_once("://") {
         _ if url.is_empty() => Err("the address of the repository is empty".into()),

@@ -1,9 +1,9 @@
 //! Reads that are started before they are needed, so that their round trips overlap.
 //!
-//! The next such read through the client takes the answer, and later ones ask the store again. An answer is
-//! older than it seems, so only a read that need not follow another may be started early. Even then the answer
-//! is dropped if it has waited too long, if the client has written what it covers, or if any request has failed:
-//! whoever misses an object must see the store as it is afterwards.
+//! The next matching read through the client consumes the response; later ones go to the store. A prefetched response
+//! is stale, so only reads with no ordering constraint may be prefetched. It is discarded if it is too old, if the
+//! client has written a key that it covers, or if any request has failed: a caller that finds an object missing must
+//! see the store's state after that point.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -34,7 +34,7 @@ pub(super) enum Answer {
     Listing(Vec<ObjectMeta>),
 }
 
-/// Dropping it lets the request run to its end, for it may be renewing the credentials of all.
+/// Dropping it does not cancel the request, which may be renewing shared credentials.
 #[derive(Debug)]
 pub(super) struct Started {
     read: Read,
@@ -72,7 +72,7 @@ impl Prefetch {
         Some(started.swap_remove(at))
     }
 
-    /// Drops what a write or deletion of `key` makes untrue.
+    /// Discards responses that a write or deletion of `key` makes stale.
     pub(super) fn outdate(&self, key: &Key) {
         self.started().retain(|one| match &one.read {
             Read::Get(other, _) | Read::Stat(other) => other != key,

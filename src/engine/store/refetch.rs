@@ -70,8 +70,8 @@ pub enum Unread<E> {
     Damaged(E),
 }
 
-/// Fetches and decodes `key`. If verification fails, refetches, then tries every replica's copy, and then
-/// mends the object from its side file.
+/// Fetches and decodes `key`. If verification fails, refetches, then tries every replica's copy, and then reconstructs
+/// the object from its sidecar.
 pub fn get_verified<T, E>(
     client: &Client,
     key: &Key,

@@ -1,9 +1,9 @@
 //! The wrapper around every remote store: enforces limits, times out stalled operations, and retries
 //! transient failures.
 //!
-//! A permanent error fails at once; `attempts` decides about the others, and `reads` continues a download that
-//! broke off. Waiting for bandwidth, credentials or a connection does not count against time limits, and no
-//! connection is held between attempts.
+//! A permanent error fails at once; `attempts` decides about the others, and `reads` resumes interrupted downloads.
+//! Waiting for bandwidth, credentials or a connection does not count against time limits, and no connection is held
+//! between attempts.
 //!
 //! A write whose acknowledgement was lost is not a conflict. If a retry finds an existing object, the object
 //! is read back, and the write succeeds if the contents match.
@@ -44,7 +44,7 @@ const SLOWEST_BYTES_PER_SECOND: u64 = 64 << 10;
 const READ_MAX_BYTES: u64 = 64 << 20;
 /// Time limit multiplier for listings, which take many requests.
 const LISTING_FACTOR: u32 = 10;
-/// How long a store may be silent before the user is told.
+/// How long a store may be silent before the user is notified.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
@@ -59,7 +59,7 @@ pub struct RemoteStore {
     has_answered: AtomicBool,
     /// Set once the store has accepted the credentials of a request.
     has_accepted: AtomicBool,
-    /// Set once the user was told of a download that broke off.
+    /// Set once the user was notified of an interrupted download.
     has_resumed: AtomicBool,
     has_notified: AtomicBool,
 }
@@ -99,7 +99,7 @@ impl RemoteStore {
         }
     }
 
-    /// A task that transfers at most `bytes`.
+    /// Describes a request that transfers at most `bytes`.
     fn task(&self, action: Action, key: impl ToString, bytes: u64) -> Task {
         let factor = if action == Action::List { LISTING_FACTOR } else { 1 };
         let for_bytes = Duration::from_secs(bytes / SLOWEST_BYTES_PER_SECOND);
@@ -107,7 +107,7 @@ impl RemoteStore {
         Task { action, key: key.to_string(), sent_bytes: 0, expected_bytes: 0, limit }
     }
 
-    /// A read task. `bytes` is unverified, so it is capped when calculating the time limit.
+    /// Describes a read. `bytes` is unverified, so it is capped when calculating the time limit.
     fn reading(&self, action: Action, key: &Key, bytes: u64) -> Task {
         self.task(action, key, bytes.min(READ_MAX_BYTES))
     }

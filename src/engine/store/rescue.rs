@@ -105,7 +105,7 @@ impl Client {
         Some(Rescued { body: good, is_everywhere })
     }
 
-    /// Passes each readable copy of `key` to `see` in turn, until `see` returns true.
+    /// Passes each readable copy of `key` to a callback, until it returns true.
     pub fn each_copy(&self, key: &Key, max_bytes: u64, mut see: impl FnMut(Bytes) -> bool) {
         let count = self.store().replicas().map_or(0, |replicas| replicas.set().members().len());
         for at in 0..count {

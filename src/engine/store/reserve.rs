@@ -23,11 +23,11 @@ pub const NAME: &str = "reserve";
 pub const BYTES: usize = 1 << 20;
 /// Free space needed to create the reserve, as a multiple of its size, so it does not refill the disk.
 const ROOM: u64 = 4;
-/// The folder in `tmp/` that holds the empty ones.
+/// The directory in `tmp/` that holds the empty placeholder directories.
 const PLACES: &[u8] = b"places";
 /// `forget` and `prune` write about twenty files before they delete any.
 const PLACES_MIN: u64 = 32;
-/// The others are for the backup that follows a `prune` which has freed only a few large files.
+/// Placeholders beyond the minimum are for the backup that follows a `prune` which has freed only a few large files.
 const PLACES_MAX: u64 = 64;
 
 /// How much of the reserve is made even if that fills the disk.
@@ -47,15 +47,15 @@ pub fn is_for(key: &Key) -> bool {
 pub fn release(root: &Target) {
     let _ = root.dir(&[RESERVED_SEGMENT.as_bytes()]).and_then(|tmp| tmp.unlink(NAME.as_bytes()));
     if let Ok(places) = root.dir(&[RESERVED_SEGMENT.as_bytes(), PLACES]) {
-        // From the last, so that those which are left have no gap.
+        // Highest first, so that the remaining numbers are contiguous.
         for number in (1..=PLACES_MAX).rev() {
             let _ = rustix::fs::unlinkat(&places, number.to_string(), rustix::fs::AtFlags::REMOVEDIR);
         }
     }
 }
 
-/// Whether the reserve is taken back at once after `key` has used it: the `prune` that follows a `forget` may
-/// be hours away, and other programs may share the disk.
+/// Whether the reserve is recreated at once after `key` has used it: the `prune` that follows a `forget` may be hours
+/// away, and other programs may share the disk.
 pub fn must_return_after(key: &Key) -> bool {
     key.kind() == ObjectKind::Decision
 }
@@ -65,8 +65,8 @@ pub fn is_threatened_by(key: &Key) -> bool {
     key.kind() == ObjectKind::Session
 }
 
-/// Creates what is missing of the reserve, if there is ample room or `urgency` says so. The store works without it, so
-/// failures are ignored.
+/// Creates what is missing of the reserve, if there is ample room or the given minimum requires it. The store works
+/// without it, so failures are ignored.
 pub fn provide(root: &Target, location: &str, sharing: &Sharing, urgency: Urgency) {
     let Ok(tmp) = root.dir(&[RESERVED_SEGMENT.as_bytes()]) else { return };
     let is_ample = space::free(Path::new(location)).is_ok_and(|free| {

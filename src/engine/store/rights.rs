@@ -18,7 +18,7 @@ pub enum Act {
     WarmUp,
 }
 
-/// Allows one act on some objects.
+/// Allows one action on some objects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
     /// Says what the grant is for; a policy's `Sid`.

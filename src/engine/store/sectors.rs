@@ -1,4 +1,4 @@
-//! Reads what is left of a damaged object: around sectors that the disk cannot read, and up to an early end.
+//! Salvages a damaged object, skipping unreadable sectors and tolerating truncation.
 //!
 //! A disk may take seconds to give up on a sector, so a failed read is narrowed down in few steps.
 
@@ -58,8 +58,8 @@ impl Client {
         Ok(has_read)
     }
 
-    /// The object `key`, with zeros for unreadable sectors; `None` if it is missing. One that is too long is cut
-    /// off a byte after `max_bytes`, so that it does not pass for sound.
+    /// The object `key`, with zeros for unreadable sectors; `None` if it is missing. One that is too long is cut off a
+    /// byte after `max_bytes`, so that it cannot appear intact.
     pub fn get_remains(&self, key: &Key, max_bytes: u64) -> Result<Option<Bytes>, StoreError> {
         match self.get_bounded(key, max_bytes) {
             Ok(body) => Ok(Some(body)),

@@ -35,7 +35,7 @@ pub struct Tuning {
     pub ca_bundle: Option<PathBuf>,
     /// The directory in which `kit open` has left the certificates for each bucket.
     pub certificates: Option<PathBuf>,
-    /// The directory for what buckets have shown of their habits.
+    /// The directory that caches each bucket's detected capabilities.
     pub habits: Option<PathBuf>,
     /// Whether to use the proxy set in the environment.
     pub uses_proxy: bool,
@@ -76,7 +76,7 @@ impl Tuning {
         self.upload_bytes_per_second.or(self.download_bytes_per_second).is_some() || self.timetable.is_some()
     }
 
-    /// The limits of this moment.
+    /// The limits that apply now.
     pub fn rates(&self) -> Rates {
         let timed = self.timetable.as_ref().map(|timetable| (timetable.0)()).unwrap_or_default();
         let limit = |timed: Option<u64>, usual: Option<u64>| timed.or(usual).filter(|rate| *rate > 0);

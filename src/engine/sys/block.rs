@@ -47,8 +47,8 @@ pub struct Device {
 }
 
 impl Device {
-    /// Opens it for [`Self::read_direct`]. The device's own page cache would do no good, and it does not see
-    /// what a mounted file system has written since it was filled.
+    /// Opens it for [`Self::read_direct`]. The device's page cache would not help, and may be stale: it misses later
+    /// writes by a mounted file system.
     pub fn open_direct(path: &Path) -> SysResult<Self> {
         Self::open(path, OpenOptions::new().read(true).custom_flags(libc::O_DIRECT))
     }
@@ -98,16 +98,15 @@ impl Device {
         (range.start..range.end).step_by(ZEROS.len()).try_for_each(write)
     }
 
-    /// Waits until everything written is on the medium, and empties the page cache: the next read is of the
-    /// medium.
+    /// Flushes all writes to the device and drops the page cache, so that the next read comes from the device.
     pub fn sync(&self) -> SysResult<()> {
         self.file.sync_all().map_err(self.failed("sync"))?;
         let dropped = rustix::fs::fadvise(&self.file, 0, None, Advice::DontNeed);
         dropped.map_err(|error| self.failed("drop the cache of")(error.into()))
     }
 
-    /// The sectors that this machine has written and discarded there so far; `None` if the kernel does not
-    /// tell.
+    /// The sectors that this machine has written and discarded on the device so far; `None` if the kernel does not
+    /// report them.
     pub fn changes(&self) -> Option<u64> {
         // What others have written may still be in the page cache. A read-only device has nothing to sync.
         let _ = self.file.sync_all();

@@ -151,7 +151,7 @@ impl Invocation {
         self.run_into(input, interrupt, None)
     }
 
-    /// Like `run`, but `reader` gets the standard output while the program runs. What it leaves is discarded.
+    /// Like `run`, but `reader` gets the standard output while the program runs. Unread output is discarded.
     pub fn run_into(
         &self,
         input: Input<'_>,

@@ -47,7 +47,7 @@ pub struct Dialogue {
 }
 
 impl Dialogue {
-    /// Starts the program of `invocation`; its time limit applies to the whole dialogue.
+    /// Starts the program of `invocation`; its time limit applies to the whole session.
     pub fn start(invocation: &Invocation, interrupt: &Interrupt) -> SysResult<Self> {
         let failed = |error| SysError::new("run", invocation.program.as_bytes(), error);
         let mut command = invocation.command(&Input::Nothing);

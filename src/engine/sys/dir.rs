@@ -119,7 +119,7 @@ impl DirHandle {
         Ok(Self::from_fd(fd, place))
     }
 
-    /// Reopens the directory at `place`; this handle must be the root below which it was found.
+    /// Reopens the directory at the given path; this handle must be the root below which it was found.
     pub fn reopen(&self, place: &Place) -> SysResult<Self> {
         let fd = open::below(self.as_fd(), &place.names())
             .map_err(|error| SysError::new("open the directory", place.path(), error))?;
@@ -144,13 +144,13 @@ impl DirHandle {
         Stat::of_fd(self).map_err(|error| SysError::new("look at", self.path(), error))
     }
 
-    /// What this directory's file system can be relied on for.
+    /// The capabilities of this directory's file system.
     pub fn habits(&self) -> Habits {
         *self.0.habits.get_or_init(|| Habits::of(self))
     }
 
-    /// Whether inode number and change time reveal every change of the entry `stat` in this directory. A file
-    /// that is mounted here lies on a file system of its own, of which nothing is known.
+    /// Whether inode number and change time reveal every change of the entry `stat` in this directory. A bind-mounted
+    /// file is on another file system, whose capabilities are unknown.
     pub fn tracks_changes_of(&self, stat: &Stat) -> bool {
         self.habits().tracks_changes() && !stat.is_mount_root()
     }

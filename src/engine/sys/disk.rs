@@ -182,7 +182,7 @@ impl Use {
     }
 }
 
-/// Collects `name`, its partitions and the devices stacked on them. `is_made` marks a stacked device.
+/// Collects `name`, its partitions and the devices stacked on them. The flag marks a stacked device.
 fn rise(class: &Path, name: &str, is_made: bool, found: &mut Vec<(String, bool)>) {
     if found.iter().any(|(known, _)| known == name) {
         return;

@@ -1,5 +1,4 @@
-//! Work that improves an answer but must not hold it up: it runs on a thread of its own, and callers wait for
-//! it only briefly.
+//! Optional work that must not delay a result: it runs on a background thread, and callers wait for it only briefly.
 
 use std::sync::Mutex;
 use std::thread;
@@ -14,8 +13,8 @@ use crate::sys::parallel::lock;
 pub struct Errand(Mutex<Option<(Instant, Receiver<()>)>>);
 
 impl Errand {
-    /// Starts `work`, unless the previous run is under way or began less than `pause` ago. Then waits for the
-    /// latest run, until it is `patience` old.
+    /// Starts `work`, unless the previous run is still active or began within the interval. Then waits for the latest
+    /// run, until the timeout has passed since its start.
     pub fn run(&self, pause: Duration, patience: Duration, work: impl FnOnce() + Send + 'static) {
         let mut latest = lock(&self.0);
         let is_over = |ended: &Receiver<()>| ended.try_recv() == Err(TryRecvError::Disconnected);

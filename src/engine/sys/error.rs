@@ -1,4 +1,4 @@
-//! The only error type of this floor: the failed operation, its object, and the system's message.
+//! The only error type of this layer: the failed operation, its object, and the system's message.
 //!
 //! Paths are bytes. They are displayed losslessly, with control characters escaped for terminals and logs.
 

@@ -20,7 +20,7 @@ const ESCAPED: &str = "escaped:";
 pub struct ExactPath(pub PathBuf);
 
 impl ExactPath {
-    /// The path that [`ExactPath::written`] wrote as `text`.
+    /// The path that [`ExactPath::written`] encoded as `text`.
     pub fn read(text: &str) -> Self {
         Self(unescape(text).unwrap_or_else(|| text.into()))
     }

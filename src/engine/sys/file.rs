@@ -19,7 +19,7 @@ use crate::sys::habits;
 /// The largest file that is kept in memory if it cannot be copied.
 const MEMORY_MAX_BYTES: u64 = 512 << 20;
 
-/// Whether `file` is a regular one whose first bytes are `mark`.
+/// Whether `file` is a regular one that begins with the given bytes.
 pub fn begins_with(file: &Path, mark: &[u8]) -> bool {
     let mut start = vec![0; mark.len()];
     // Opening a pipe would wait for a writer.
@@ -134,8 +134,8 @@ pub fn create_private_dir(path: &Path) -> SysResult<()> {
     make().map_err(|error| SysError::at("use the private directory", path, error))
 }
 
-/// Creates the directory `way` if it is missing; returns whether it is world-writable. If its parent is
-/// world-writable (`is_open`), `way` must belong to us or root.
+/// Creates one directory of a path if it is missing; returns whether it is world-writable. If its parent is
+/// world-writable, it must belong to us or root.
 fn enter(way: &Path, is_open: bool) -> io::Result<bool> {
     let found = match fs::symlink_metadata(way) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -214,7 +214,7 @@ pub fn write_json(path: &Path, value: &impl Serialize) -> SysResult<()> {
     atomic_write_with(path, |file| file.write_all(&serde_json::to_vec(value)?))
 }
 
-/// The text of a file that a person may have saved; see `base::saved`.
+/// Reads a user-edited text file, normalising its encoding; see `base::saved`.
 pub fn read_text(path: &Path, max_bytes: u64) -> SysResult<String> {
     let bytes = zeroize::Zeroizing::new(read_bounded(path, max_bytes)?);
     saved::text(&bytes)
@@ -287,7 +287,7 @@ impl Mapped {
     }
 }
 
-/// Appends what one read of at most `max_bytes` brings to `buffer`, and returns its length.
+/// Reads once, appending at most `max_bytes` to `buffer`. Returns the number of bytes read.
 pub fn read_onto(file: &File, buffer: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize> {
     buffer.reserve(max_bytes);
     let room = &mut buffer.spare_capacity_mut()[..max_bytes];

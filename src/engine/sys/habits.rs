@@ -1,9 +1,9 @@
-//! What a file system can be relied on for. Sources, targets and directory repositories all ask here.
+//! File system capabilities, as used by sources, targets and directory repositories.
 //!
-//! Linux's own file systems keep every promise of POSIX. Sticks, shares and FUSE mounts do not, and they
-//! differ from one server or mount option to the next. So the type of a file system only decides whether a
-//! promise may be relied on, and a type that is not known here promises nothing. What happens to one name or
-//! one time is observed, in `names` and `times`. Asking writes nothing, and costs one call for a directory.
+//! Native Linux file systems give all POSIX guarantees. USB drives, network shares and FUSE mounts do not, and they
+//! vary by server and mount option. So the file system type only decides whether a guarantee can be relied on, and an
+//! unknown type guarantees nothing. The handling of a specific name or timestamp is observed, in `names` and `times`.
+//! Detection writes nothing, and costs one system call per directory.
 
 pub mod names;
 pub mod times;
@@ -17,7 +17,7 @@ use rustix::io::Errno;
 const TMPFS: u32 = 0x0102_1994;
 const BTRFS: u32 = 0x9123_683e;
 
-/// The habits of one file system.
+/// The guarantees that one file system gives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Habits(Family);
 
@@ -27,14 +27,14 @@ enum Family {
     Native,
     /// Made for another system, but written by this kernel to a local device.
     Stick,
-    /// Answered by a program, which may invent whatever it does not know.
+    /// Served by a FUSE daemon, which may make up metadata that it lacks.
     Program,
-    /// Answered by another machine, or not known.
+    /// Served by another machine, or of unknown type.
     Share,
 }
 
 impl Habits {
-    /// The habits of the file system that holds the open file or directory.
+    /// The capabilities of the file system that holds the open file or directory.
     pub fn of(file: impl AsFd) -> Self {
         Self::of_type(type_of(file))
     }
@@ -53,7 +53,7 @@ impl Habits {
         })
     }
 
-    /// Whether a file with the same inode number and change time as before is sure to be as it was.
+    /// Whether a file with the same inode number and change time as before is guaranteed to be unchanged.
     pub fn tracks_changes(self) -> bool {
         self.0 == Family::Native
     }
@@ -73,7 +73,7 @@ impl Habits {
         self.0 == Family::Native
     }
 
-    /// Whether a file without a name can be written in any order, and linked into place.
+    /// Whether an unnamed file (`O_TMPFILE`) can be written in any order, and linked into place.
     pub fn has_nameless_files(self) -> bool {
         self.0 == Family::Native
     }
@@ -84,14 +84,14 @@ impl Habits {
         matches!(self.0, Family::Program | Family::Share)
     }
 
-    /// Whether `error`, from making a hard link, only says that the file system has none. Some libraries for
-    /// FUSE, such as rclone's, answer with an I/O error.
+    /// Whether `error`, from making a hard link, only means that the file system does not support them. Some FUSE
+    /// libraries, such as rclone's, return an I/O error.
     pub fn lacks_links(self, error: Errno) -> bool {
         error == Errno::PERM || is_unsupported(error) || (error == Errno::IO && self.0 == Family::Program)
     }
 
-    /// Whether `error`, from setting the mode or owner of a file that is ours to change, only says that the
-    /// file system has no such thing.
+    /// Whether `error`, from setting the mode or owner of a file that we are allowed to change, only means that the
+    /// file system does not support modes or owners.
     pub fn lacks_permissions(self, error: &io::Error) -> bool {
         let is_refusal = |errno| errno == Errno::PERM || is_unsupported(errno);
         !self.keeps_metadata() && Errno::from_io_error(error).is_some_and(is_refusal)
@@ -112,15 +112,16 @@ pub fn is_in_memory(file: impl AsFd) -> bool {
     type_of(file) == TMPFS
 }
 
-/// Whether this is one of the ways in which file systems say that they do not have an operation.
+/// Whether `error` is one of those that file systems return for an unsupported operation.
 pub fn is_unsupported(error: Errno) -> bool {
     matches!(error, Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP | Errno::NOTTY)
 }
 
-/// Makes what was written to `file` durable, and returns every error that its file system has held back.
+/// Makes what was written to `file` durable, and returns any deferred write error.
 pub fn sync_file(file: &File) -> io::Result<()> {
     sync(file)?;
-    // Some report only at `close`, whose result `File` drops. They report it for a duplicate as well.
+    // Some file systems report errors only at `close`, whose result `File` ignores. Closing a duplicate descriptor
+    // reports them too.
     let duplicate = file.try_clone()?.into_raw_fd();
     // SAFETY: the descriptor was just taken from its only owner, and is not used again.
     match unsafe { libc::close(duplicate) } {

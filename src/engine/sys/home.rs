@@ -1,7 +1,7 @@
-//! Paths as people type them: the one place where `~` and `$HOME` become a home directory.
+//! The only place where `~` and `$HOME` in user-supplied paths are expanded.
 //!
-//! No shell expands them in a file, in a systemd unit, in quotes or after `--target=`. They count at the
-//! start of a path only. No other variable is expanded, because a scheduled run does not have it.
+//! No shell expands them in a file, in a systemd unit, in quotes or after `--target=`. They are only expanded at the
+//! start of a path. No other variable is expanded, because a scheduled run does not have it.
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
@@ -43,21 +43,21 @@ impl Home {
         Some(OsString::from_vec([home, rest].concat()).into())
     }
 
-    /// The path that an option or a variable means. One that exists as written is left alone: it may hold
-    /// somebody's data.
+    /// Resolves a path from an option or environment variable. A path that exists literally is not expanded, because it
+    /// may hold data.
     pub fn typed(&self, path: &Path) -> PathBuf {
         self.expand(path).filter(|_| path.symlink_metadata().is_err()).unwrap_or_else(|| path.to_owned())
     }
 
-    /// The path that a setting means; a relative one starts at `base`. `~` is the home directory even if a
-    /// file has that name.
+    /// Resolves a path from a setting; a relative one starts at `base`. `~` is the home directory even if a file has
+    /// that name.
     pub fn written(&self, path: &Path, base: &Path) -> PathBuf {
         let literal = base.join(path);
         let is_meant = |_: &PathBuf| path.starts_with("~") || literal.symlink_metadata().is_err();
         self.expand(path).filter(is_meant).unwrap_or(literal)
     }
 
-    /// Like [`written`](Self::written), for the address of a repository, which may be a URL.
+    /// Like `Self::written`, for the address of a repository, which may be a URL.
     pub fn address(&self, url: &str, base: &Path) -> String {
         // A directory that exists stays in use, even if its name looks like an address.
         let is_path = !is_url(url) || (!url.contains("://") && base.join(url).is_dir());
@@ -80,7 +80,7 @@ pub fn unknown_user(path: &str) -> Option<&str> {
     (is_name && account(name).is_none()).then_some(name)
 }
 
-/// The first name in `path` that somebody expected to be replaced: `~`, `$USER`, `${user}` or `%APPDATA%`.
+/// The first component of `path` that looks like an unexpanded placeholder: `~`, `$USER`, `${user}` or `%APPDATA%`.
 pub fn placeholder(path: &str) -> Option<&str> {
     let is_variable = |name: &str| {
         name.starts_with(|c: char| c.is_ascii_uppercase())

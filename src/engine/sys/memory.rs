@@ -6,14 +6,14 @@ use std::path::Path;
 /// Where control groups are mounted.
 const GROUPS: &str = "/sys/fs/cgroup";
 
-/// What the process should use if nobody says otherwise: a quarter of the machine, for it runs beside other
-/// work, and three quarters of its control group, which also pays for the page cache and for child processes.
+/// The default memory limit: at most a quarter of the machine's memory, because other work runs too, and three quarters
+/// of the cgroup limit, which also covers the page cache and child processes.
 pub fn fair_bytes() -> u64 {
     let system = rustix::system::sysinfo();
     // The field's type differs between architectures.
     #[allow(clippy::unnecessary_cast)]
     let machine_bytes = (system.totalram as u64).saturating_mul(system.mem_unit.into());
-    // In an LXC container only this file has the limit: the control group that sets it is out of sight.
+    // In an LXC container only this file has the limit: the control group that sets it is not visible.
     let shown = fs::read_to_string("/proc/meminfo").ok().and_then(|text| field_bytes(&text, "MemTotal:"));
     let machine_bytes = machine_bytes.min(shown.filter(|bytes| *bytes > 0).unwrap_or(u64::MAX));
     let own = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();

@@ -1,9 +1,8 @@
 //! The only interface to the operating system: files, metadata, processes, signals, clocks.
 //!
-//! Everything that reads or writes a tree uses directory handles and single names, never joined paths. A name
-//! is looked up in exactly the directory that was opened, and links are never followed. Paths beyond
-//! `PATH_MAX`, non-UTF-8 names and symlink races are therefore harmless. `unsafe` is allowed only on this
-//! floor.
+//! Everything that reads or writes a tree uses directory handles and single names, never joined paths. A name is looked
+//! up in exactly the directory that was opened, and links are never followed. Paths beyond `PATH_MAX`, non-UTF-8 names
+//! and symlink races are therefore harmless. `unsafe` is allowed only in this layer.
 //!
 //! Left out: the parallel walk, excludes, and decisions about what to keep or overwrite.
 //!

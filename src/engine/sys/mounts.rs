@@ -13,7 +13,7 @@ const TABLE: &str = "/proc/self/mountinfo";
 /// The source of the mounts that `lifeboat mount` makes.
 pub const OWN_SOURCE: &str = "lifeboat";
 
-/// File systems in which the kernel shows its own state. It makes them anew at every boot.
+/// Pseudo file systems, which expose kernel state and are recreated at every boot.
 pub const KERNEL_KINDS: [&str; 21] = [
     "binfmt_misc",
     "bpf",
@@ -123,7 +123,7 @@ impl Mounts {
         self.0.iter().filter(move |mount| mount.device == device).map(|mount| mount.point.as_path())
     }
 
-    /// The paths outside `directory` at which mounts show something that lies inside it.
+    /// The paths outside `directory` at which part of its contents is also mounted.
     pub fn parts_of(&self, directory: &Path) -> Vec<PathBuf> {
         let Ok(directory) = fs::canonicalize(directory) else { return Vec::new() };
         let mut parts = Vec::new();
@@ -166,7 +166,7 @@ impl Mounts {
     }
 }
 
-/// `below` in `top`, without the slash that `join` adds for an empty path, and that no file may have.
+/// Joins two paths without the trailing slash that `join` adds for an empty path, which is invalid for a file.
 fn joined(top: &Path, below: &Path) -> PathBuf {
     top.components().chain(below.components()).collect()
 }

@@ -1,7 +1,7 @@
-//! Acts in another account's directory with that account's rights.
+//! Works in another account's directory with that account's privileges.
 //!
-//! Root must not write where somebody else can put a link in its way. Linux keeps the ids of each thread, so one
-//! thread gives up root and does the work.
+//! Root must not write where another user can plant a symlink. Linux keeps credentials per thread, so one thread drops
+//! root privileges and does the work.
 
 use std::io;
 use std::path::Path;
@@ -15,7 +15,7 @@ use rustix::thread::{
 
 use crate::sys::process;
 
-/// The numbers of an account and its group.
+/// An account's uid and gid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Owner {
     pub uid: u32,
@@ -23,13 +23,13 @@ pub struct Owner {
 }
 
 impl Owner {
-    /// Runs `act` as this account. It may pass through any directory, such as root's home, but writes only
-    /// where the account may. A process that is not root's keeps its own rights.
+    /// Runs `act` as this account. It may pass through any directory, such as root's home, but writes only where the
+    /// account may. A non-root process keeps its own privileges.
     pub fn act<T: Send>(self, act: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
         self.in_thread(CapabilitySet::DAC_READ_SEARCH, act)
     }
 
-    /// Like [`Owner::act`], with no more than the account's own rights.
+    /// Like [`Owner::act`], with only the account's own privileges.
     pub fn act_alone<T: Send>(self, act: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
         self.in_thread(CapabilitySet::empty(), act)
     }
@@ -55,7 +55,7 @@ impl Owner {
             set_thread_res_uid(uid, uid, uid)?;
             let only =
                 |set| CapabilitySets { effective: set, permitted: set, inheritable: CapabilitySet::empty() };
-            // Root in a container may not have what is to be kept.
+            // In a container, root may lack the capabilities that should be kept.
             set_capabilities(None, only(kept))
                 .or_else(|_| set_capabilities(None, only(CapabilitySet::empty())))?;
             act()

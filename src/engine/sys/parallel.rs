@@ -8,7 +8,7 @@ use std::thread;
 use crate::base::budget::Budget;
 use crate::sys::process;
 
-/// `asked` threads; if that is 0, one per processor, as far as memory allows.
+/// The requested number of threads; if that is 0, one per processor, as far as memory allows.
 pub fn workers(asked: usize) -> usize {
     if asked == 0 { Budget::of_process().workers(process::cpus()) } else { asked }
 }
@@ -80,7 +80,8 @@ pub fn map<T: Sync, R: Send>(workers: usize, items: &[T], act: impl Fn(&T) -> R 
     answers
 }
 
-/// Locks what stays valid after a panic, such as a cache whose entries are complete when they are inserted.
+/// Locks a mutex, ignoring poisoning. For data that stays valid after a panic, such as a cache whose entries are
+/// complete when they are inserted.
 pub fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,7 +1,7 @@
 //! Validates directory entry names, and represents paths as chains of names from a root (`Place`).
 //!
-//! A place is a chain of shared nodes instead of a string: a hundred thousand entries below one deep
-//! directory share its path, and text is only created for messages.
+//! Such a path is a chain of shared nodes instead of a string: a hundred thousand entries below one deep directory
+//! share its path, and text is only created for messages.
 
 use std::fmt;
 use std::io;

@@ -12,7 +12,7 @@ pub fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
-/// Until the next boot.
+/// Sets the host name until the next boot.
 pub fn set_host_name(name: &str) -> std::io::Result<()> {
     Ok(rustix::system::sethostname(name.as_bytes())?)
 }
@@ -44,7 +44,7 @@ pub fn is_being_killed(id: u32) -> bool {
     pending.is_some_and(|signals| signals & (1 << (libc::SIGKILL - 1)) != 0)
 }
 
-/// A process, in a form by which another on the same machine can tell later that it has ended.
+/// Identifies a process, so that another process on the same machine can later detect that it has ended.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ProcessMark {
     /// A hash of the system's id and name; empty if it has no id.
@@ -71,7 +71,7 @@ impl ProcessMark {
         })
     }
 
-    /// True only if it ran on this machine, and is known to run no more.
+    /// True only if it ran on this machine, and is known to have ended.
     pub fn has_ended(&self) -> bool {
         let Some(own) = Self::own() else { return false };
         if own.boot != self.boot {

@@ -10,9 +10,9 @@ pub struct FreeSpace {
     /// The device number of the file system.
     pub device: u64,
     pub bytes: u64,
-    /// 0 if the file system does not tell, as some mounts of FUSE.
+    /// 0 if the file system does not report it, as with some FUSE mounts.
     pub total_bytes: u64,
-    /// What the smallest file takes.
+    /// The allocation unit.
     pub block_bytes: u64,
     /// Free inodes; none if the file system creates them as needed.
     pub inodes: Option<u64>,

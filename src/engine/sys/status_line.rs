@@ -1,9 +1,9 @@
-//! The line at the bottom of the terminal that redraws itself, and the way for other output to get past it.
+//! The status line at the bottom of the terminal, and its coordination with other output.
 //!
-//! Whatever is written while the line is on the screen pushes it up, where it stays. So the process has one
-//! such line, and every message and prompt goes through [`aside`]. The cursor rests at the line's start:
-//! the terminal's echo of Ctrl-C then lands inside the line, and is erased with it. In place of the line,
-//! there may be an area of several; the cursor then rests below it, where people can type.
+//! Output written while the line is visible would scroll it up and leave a stale copy. So the process has one such
+//! line, and every message and prompt goes through [`aside`]. The cursor rests at the line's start: the terminal's echo
+//! of Ctrl-C then lands inside the line, and is erased with it. A multi-line area can replace the line; the cursor then
+//! rests below it, where the user can type.
 
 use std::io::{self, IsTerminal as _, Write};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -23,7 +23,7 @@ static SCREEN: Mutex<Screen> = Mutex::new(Screen {
 });
 
 struct Screen {
-    /// The numbers of the living `StatusLine`s; only the last is drawn.
+    /// The ids of the live `StatusLine`s; only the last is drawn.
     owners: Vec<u64>,
     issued: u64,
     /// How many calls of `aside` are running.
@@ -36,7 +36,7 @@ struct Screen {
 }
 
 impl Screen {
-    /// Ignores poisoning: the state is always good enough to draw by.
+    /// Ignores poisoning: the state is always valid enough for drawing.
     fn lock() -> MutexGuard<'static, Self> {
         SCREEN.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -83,7 +83,7 @@ fn send(text: &str) {
     let _ = io::stderr().write_all(text.as_bytes());
 }
 
-/// The right to draw the line on standard error, while no newer one lives. Dropping it erases the line.
+/// A handle for drawing the line on standard error; only the newest handle draws. Dropping it erases the line.
 #[derive(Debug)]
 pub struct StatusLine(u64);
 
@@ -112,7 +112,7 @@ impl StatusLine {
         }
     }
 
-    /// Erases the line for good.
+    /// Erases the line and stops drawing it.
     pub fn close(&self) {
         let mut screen = Screen::lock();
         screen.owners.retain(|owner| *owner != self.0);
@@ -126,7 +126,7 @@ impl Drop for StatusLine {
     }
 }
 
-/// Erases an area together with the `rows` that somebody has typed and entered below it.
+/// Erases an area together with the `rows` that the user has typed and entered below it.
 pub fn erase_typed(rows: usize) {
     let mut screen = Screen::lock();
     if screen.rows_above > 0 {

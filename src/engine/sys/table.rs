@@ -1,9 +1,9 @@
-//! A vector of plain rows that moves to the disk when it outgrows its share of memory.
+//! A vector of plain rows that spills to disk when it outgrows its share of memory.
 //!
-//! A restore's plan has rows for every file, so no fixed amount of memory holds every plan. A large table is
-//! a mapped file without a name: its pages belong to the page cache, which the kernel writes out when memory is
-//! short. A thread hands the pages back whenever the process nears its budget. Without room for such a file,
-//! the table stays in memory.
+//! A restore's plan has rows for every file, so no fixed amount of memory holds every plan. A large table is a
+//! memory-mapped unnamed file: its pages belong to the page cache, which the kernel writes out when memory is short. A
+//! background thread releases the pages whenever the process nears its budget. Without room for such a file, the table
+//! stays in memory.
 
 use std::fs::File;
 use std::io;
@@ -21,7 +21,7 @@ use crate::sys::file::create_private_dir;
 use crate::sys::memory;
 use crate::sys::target::Target;
 
-/// How often the resident memory is looked at. A pass over a table maps several megabytes in this time.
+/// How often resident memory is checked. A pass over a table maps several megabytes in this time.
 const LOOK: Duration = Duration::from_millis(2);
 /// Free space that a table needs, as a multiple of its size.
 const ROOM: u64 = 8;
@@ -32,7 +32,7 @@ static DIRECTORY: OnceLock<PathBuf> = OnceLock::new();
 /// The mappings of all tables on the disk; `None` while no thread watches them.
 static WATCHED: Mutex<Option<Vec<Weak<MmapRaw>>>> = Mutex::new(None);
 
-/// Lets large tables move into `directory`, where they leave no trace. Only the first call counts.
+/// Lets large tables spill to unnamed files in `directory`. Only the first call counts.
 pub fn allow_in(directory: PathBuf) {
     let _ = DIRECTORY.set(directory);
 }
@@ -109,7 +109,7 @@ fn create(directory: &Path) -> Option<File> {
 }
 
 /// Maps `bytes` of `file`. Writing to a mapping on a full disk ends the process, so they are allocated first.
-/// That promises nothing where blocks are copied on write, so much more must be free.
+/// Allocation guarantees nothing on copy-on-write file systems, so much more space must be free.
 fn map(file: &File, bytes: usize) -> io::Result<Arc<MmapRaw>> {
     let space = rustix::fs::fstatvfs(file)?;
     if space.f_bavail.saturating_mul(space.f_frsize) / ROOM < bytes as u64 {
@@ -129,7 +129,7 @@ fn watched() -> MutexGuard<'static, Option<Vec<Weak<MmapRaw>>>> {
     WATCHED.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Hands the pages of all tables back while memory is short; ends with the last table.
+/// Releases the pages of all tables while memory is short; ends with the last table.
 fn watch() {
     loop {
         thread::sleep(LOOK);

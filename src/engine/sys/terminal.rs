@@ -17,7 +17,7 @@ pub fn stdout_is_terminal() -> bool {
     io::stdout().is_terminal()
 }
 
-/// Whether somebody can be asked: this process is in the foreground of a terminal that it reads and writes.
+/// Whether the user can be prompted: this process is in the foreground of a terminal that it reads and writes.
 pub fn is_attended() -> bool {
     stderr_is_terminal() && is_in_foreground()
 }
@@ -71,7 +71,7 @@ pub fn read_answer(prompt: &str) -> SysResult<String> {
 
 fn read_unseen(terminal: &File, prompt: &str) -> io::Result<SecretText> {
     let mut out = terminal;
-    // Dropped after `unseen`, so that the terminal is restored before a signal ends the process.
+    // Dropped after the `EchoOff` guard, so that the terminal is restored before a signal ends the process.
     let mut typed = UntilSignal::new(terminal)?;
     // Turn echo off before prompting: the switch discards pending input, which could lose the answer.
     let unseen = EchoOff::start(terminal)?;

@@ -1,6 +1,7 @@
-//! What a page shows at a glance: the verdict, a few numbers, and cards with bars against objectives.
+//! The summary at the top of an HTML page: the verdict, key numbers, and cards with gauges that compare values with
+//! objectives.
 //!
-//! A colour never stands alone: the same is said in words beside it.
+//! Every colour is accompanied by text with the same meaning.
 
 use crate::text::format;
 use crate::text::html::escape;
@@ -10,12 +11,12 @@ const OBJECTIVE_PERCENT: f64 = 70.0;
 /// Up to this many cards share the whole width.
 const FEW_CARDS: usize = 3;
 
-/// How things stand, the worst first.
+/// The severity that selects a colour, worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Tone {
     Bad,
     Warn,
-    /// Not judged.
+    /// Not evaluated.
     Dim,
     Good,
 }
@@ -37,7 +38,7 @@ pub struct Gauge {
 }
 
 impl Gauge {
-    /// A gauge that is bad if `value` is above `limit`; `spell` words both.
+    /// A gauge that is bad if `value` is above `limit`; the callback formats both.
     pub fn new(name: &str, value: Option<f64>, limit: Option<f64>, spell: impl Fn(f64) -> String) -> Self {
         let tone = match value.zip(limit) {
             Some((value, limit)) if value > limit => Tone::Bad,
@@ -48,7 +49,7 @@ impl Gauge {
         Self { name: name.to_owned(), value: value.map(spelled), limit: limit.map(spelled), tone }
     }
 
-    /// The value as a share of the objective.
+    /// The value as a fraction of the objective.
     pub fn share(&self) -> Option<f64> {
         Some(self.value.as_ref()?.0 / self.limit.as_ref()?.0.max(1e-9))
     }

@@ -4,7 +4,7 @@
 
 use crate::text::escape;
 
-/// The one design of all pages: for screens of any width, light and dark, and for A4.
+/// The style sheet of all pages: for screens of any width, light and dark, and for A4.
 pub const STYLE: &str = include_str!("style.css");
 
 /// A whole page. `title` is text; `body` is HTML, in which every value was passed through [`escape`].

@@ -1,4 +1,4 @@
-//! A report of several parts, written as text for a terminal, as Markdown, or as one page of HTML.
+//! A report of several sections, written as text for a terminal, as Markdown, or as one page of HTML.
 //!
 //! Callers fill in headings, pairs, tables and lines; how these look is decided here. Everything is escaped
 //! here too, so that no caller can forget to.
@@ -16,14 +16,15 @@ use crate::text::{escape, format};
 #[derive(Clone, Debug, Default)]
 pub struct Report {
     title: String,
-    /// The HTML that follows the title: the verdict and its figures. The other formats say the same in parts.
+    /// The HTML that follows the title: the verdict and its figures. The other formats give the same information in
+    /// sections.
     head: String,
     parts: Vec<Part>,
 }
 
 #[derive(Clone, Debug)]
 struct Part {
-    /// `None` continues the previous part.
+    /// `None` continues the previous section.
     heading: Option<String>,
     body: Body,
     /// Starts a new page when printed.
@@ -60,7 +61,7 @@ pub enum Body {
 
 /// Width of a chart on a terminal, in columns.
 const BAR_COLUMNS: f64 = 40.0;
-/// A table with more columns than this does not fit on a telephone.
+/// A table with more columns than this does not fit on a phone screen.
 const NARROW_COLUMNS_MAX: usize = 2;
 /// Maps the value of a row's first cell to the CSS class that colours the row.
 const TONES: [(&str, &str); 14] = [
@@ -100,12 +101,12 @@ impl Report {
         self.parts.push(Part { heading: Some(heading.into()), body, is_sheet: false });
     }
 
-    /// Adds to the previous part.
+    /// Adds to the previous section.
     pub fn more(&mut self, body: Body) {
         self.parts.push(Part { heading: None, body, is_sheet: false });
     }
 
-    /// Adds a part that starts a new page when printed.
+    /// Adds a section that starts a new page when printed.
     pub fn sheet(&mut self, heading: impl Into<String>, body: Body) {
         self.parts.push(Part { heading: Some(heading.into()), body, is_sheet: true });
     }

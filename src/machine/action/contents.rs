@@ -16,10 +16,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::action::task::{Cause, DIFFERS};
 
-/// The most differences that are named.
+/// Maximum number of differences that are listed.
 const NAMED_MAX: usize = 20;
 
-/// The text in which an engine prints its data.
+/// The text format in which an engine prints its data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Format {
@@ -71,7 +71,7 @@ mod digits {
     }
 }
 
-/// What a database holds.
+/// The checksums of a database's tables and large objects, and the state of its sequences.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Contents {
@@ -108,8 +108,8 @@ impl Contents {
         self.sequences.extend(part.sequences);
     }
 
-    /// The parts of `self` that are not the same in `found`. What only `found` has is no difference: a
-    /// database may be filled in place, and a dump may leave tables out.
+    /// The parts of `self` that are not the same in `found`. Extra objects in `found` are ignored: a database may be
+    /// filled in place, and a dump may leave tables out.
     fn missed_in(&self, found: &Contents) -> BTreeMap<String, Difference> {
         let differs = |how: String| Difference { how, is_absent: false };
         let tables = self.tables.iter().filter_map(|(name, sum)| {
@@ -136,9 +136,9 @@ impl Contents {
 #[derive(Debug)]
 pub struct Comparison {
     expected: Contents,
-    /// Where the dump is not what the server had.
+    /// Differences between the dump and the checksums recorded from the server.
     of_dump: BTreeMap<String, Difference>,
-    /// What no reading of the loaded database has matched; `None` before the first.
+    /// The parts that no reading of the loaded database has matched yet; `None` before the first reading.
     open: Option<BTreeMap<String, Difference>>,
 }
 
@@ -182,7 +182,7 @@ impl Comparison {
         self.expected.missed_in(loaded).is_empty()
     }
 
-    /// Fails with the differences, one a line.
+    /// Fails with the differences, one per line.
     pub fn finish(self) -> Result<(), (Cause, String)> {
         let open = self.open.unwrap_or_else(|| self.expected.missed_in(&Contents::default()));
         let wrong = self.of_dump.iter().map(|(part, difference)| {

@@ -18,7 +18,7 @@ pub struct Recovery {
     pub entries: Vec<String>,
     /// The data directory.
     pub directory: String,
-    /// Other places for `pg_wal`, or for a tablespace by its name or location.
+    /// New locations for `pg_wal`, or for a tablespace by its name or location.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub map: BTreeMap<String, String>,
     /// Settings for the replay and the result.
@@ -37,17 +37,17 @@ pub struct Recovery {
 #[serde(deny_unknown_fields)]
 pub struct Replay {
     pub stretch: Stretch,
-    /// The beginning of the last record; `None` to stop as soon as the base backup is consistent.
+    /// The start LSN of the last record to replay; `None` to stop as soon as the base backup is consistent.
     pub record: Option<Lsn>,
 }
 
-/// What the cluster is to be.
+/// The role of the recovered cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Purpose {
-    /// It takes the place of the original, and so goes on archiving.
+    /// Replaces the original, and so continues to archive WAL.
     Successor,
-    /// It must not archive: its timeline would pass for the newest.
+    /// Must not archive WAL: its timeline would be mistaken for the newest.
     Copy,
     /// It follows a primary.
     Standby,
@@ -55,20 +55,21 @@ pub enum Purpose {
     Throwaway,
 }
 
-/// What happens to a stopped cluster that is in the way.
+/// How to handle a stopped cluster that already exists at the destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Occupant {
     Refuse,
-    /// Only one without any table, as a package installs it, is set aside. Its server is stopped for that.
+    /// Moves it aside only if it has no tables, like one that a package has just installed. Its server is stopped
+    /// first.
     SetAsideUnused,
     SetAside,
-    /// Only what differs is written into its files.
+    /// Restores in place, writing only the data that differs.
     Overwrite,
 }
 
 impl Recovery {
-    /// What will be done, for those who read a plan.
+    /// Describes the steps, for display in a plan.
     pub fn outline(&self) -> Vec<String> {
         let mut lines = vec![format!("restore {} to {}", self.entries.join(", "), self.directory)];
         lines.extend(self.snapshot.iter().map(|id| format!("take those from the snapshot {id}")));

@@ -3,11 +3,11 @@
 //! A built plan stores only an action's id, and its hash covers the scripts that the action runs. So this is
 //! the one place that writes and reads those ids, and that knows what the scripts' exit statuses mean.
 
-/// Begins a script that reports a [`Cause`], as in `exit "$DIFFERS"`.
+/// The preamble of a script that reports a [`Cause`], as in `exit "$DIFFERS"`.
 pub const STATUSES: &str =
     "EXISTS=71 DIFFERS=72 TABLE_ABSENT=73 FLAWED=74 OLD_PROGRAMS=75 NO_EXTENSION=76 NOT_CHECKED=77\n";
 
-/// Begins a line on standard error that the user is to see although the command has succeeded.
+/// Prefix of a stderr line that is shown to the user even if the command succeeds.
 pub const REMARK: &str = "remark: ";
 
 /// The heading of the differences that a comparison has found.
@@ -32,7 +32,7 @@ pub enum Task {
     Find(String),
     Load(String),
     Verify(String),
-    /// Tries what has to be created after the existing database is gone.
+    /// Tests the creation of objects that can only be created for real after the existing database is gone.
     Trial(String),
     /// Waits until no transaction uses the tables that will be replaced.
     Wait,

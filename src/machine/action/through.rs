@@ -1,4 +1,5 @@
-//! What happens to a dump on its way to the client. `database::mysql::through` does it, except for PostgreSQL's roles.
+//! Filters that transform a dump before the client reads it. `database::mysql::through` implements them, except for
+//! PostgreSQL's roles.
 
 use std::collections::BTreeMap;
 
@@ -35,13 +36,13 @@ impl Scope {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Origin {
-    /// What the backup has recorded to identify it.
+    /// The server id that the backup recorded.
     pub id: Option<String>,
-    /// Whether to assume that server where the ids cannot be compared.
+    /// Whether to assume that the target is the same server if the ids cannot be compared.
     pub is_assumed: bool,
 }
 
-/// Creates the programs of a database beside its loaded tables, to see whether the server takes them.
+/// Creates a database's stored programs beside its staged tables, to test whether the server accepts them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Trial {
@@ -59,9 +60,9 @@ pub struct Staging {
     pub scope: Scope,
     /// The temporary database.
     pub staged: String,
-    /// True for a server that need not have the engines that reach out to other servers.
+    /// True for a drill's server, which may lack the storage engines that connect to other servers.
     pub is_rehearsal: bool,
-    /// True if there is no such database, and the tables are in the final one under other names.
+    /// True if the tables are staged in the final database under temporary names, without a temporary database.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_within: bool,
     /// The number of connections; by default one for each CPU.
@@ -79,7 +80,7 @@ pub enum Through {
     Tables(Scope),
     /// The command is a client, which is started for each connection. The same holds for the next three.
     Load(Staging),
-    /// Tries the programs under other names in the live database.
+    /// Tests the stored programs under temporary names in the live database.
     TrialWithin(Staging),
     /// Renames the loaded tables, and drops the live ones that meet the condition `replaced`.
     SwapWithin { staging: Staging, replaced: String },
@@ -87,7 +88,7 @@ pub enum Through {
     Users { without: Vec<String> },
     /// Views, routines, triggers and events.
     Programs(Scope),
-    /// What the views of other databases need of these.
+    /// The routines and placeholder views that the views of other databases depend on.
     StandIns,
     /// The command is a client that goes on after errors, and prints them with its rows.
     Trial(Trial),
@@ -104,7 +105,7 @@ pub enum Through {
 }
 
 impl Through {
-    /// What happens to the dump, for those who read a plan.
+    /// Describes the filter, for display in a plan.
     pub fn title(&self) -> &'static str {
         match self {
             Through::Load(Staging { is_within: true, .. }) | Through::TrialWithin(_) => {

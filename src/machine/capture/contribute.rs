@@ -25,13 +25,14 @@ const WISHES: &str = "boot";
 /// The attachment's detail with `SystemContributor::not_covered`.
 pub const NOT_COVERED: &str = "not_covered";
 
-/// What a job asks of its machine when a drill has started it. The snapshot has it, for drills on other machines.
+/// The job's checks for a machine that a drill has booted. Stored in the snapshot, so that drills on other machines can
+/// use them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct BootWishes {
-    /// Scripts that must end with 0.
+    /// Scripts that must exit with status 0.
     pub checks: Vec<String>,
-    /// Units whose failure is no finding.
+    /// Units that are allowed to fail.
     pub may_fail: Vec<String>,
 }
 
@@ -66,7 +67,7 @@ impl SystemContributor {
         Self { options, scope, stores, wishes, not_covered: Vec::new(), interrupt }
     }
 
-    /// Names the file systems that a backup of the whole machine lacks, and returns those that have nothing to save.
+    /// Reports the file systems that a backup of the whole machine omits, and returns those that have nothing to save.
     fn compare(&self, storage: &Storage, sink: &mut dyn Sink) -> Vec<String> {
         let mut spared = Vec::new();
         for (point, fate) in self.scope.fates(storage) {

@@ -133,8 +133,8 @@ pub fn storage_in_brief(interrupt: &Interrupt) -> Storage {
     section(storage::collect_in_brief, interrupt)
 }
 
-/// Those with the details of their contents. `probed` is what `blkid -p -o export` says of devices that were just made, of which
-/// udev and the cache of blkid may know an earlier state.
+/// The devices and mounts, with the details of their contents. `probed` is the output of `blkid -p -o export` for newly
+/// created devices, for which udev and blkid's cache may be stale.
 pub fn storage_now(probed: &str, interrupt: &Interrupt) -> Storage {
     section(|probe| storage::collect_knowing(probe, probed), interrupt)
 }

@@ -21,13 +21,13 @@ use crate::container::release::PINS;
 use crate::container::{ContainerError, Runtime, first};
 use crate::model::containers::{Container, ContainerMount, ContainerNetwork, Volume};
 
-/// The label that Docker Compose and podman-compose both give their containers, and the stem of the others.
+/// The label that Docker Compose and podman-compose both give their containers, and the prefix of their other labels.
 pub const PROJECT: &str = "com.docker.compose.project";
 /// The label of the containers that a drill or a sandbox has started.
 pub const SANDBOX: &str = "lifeboat.sandbox";
 /// Mounts that give a container a view of the machine, and hold nothing of the project.
 const MACHINE: [&str; 7] = ["/proc", "/sys", "/dev", "/run", "/var/run", "/etc/localtime", "/etc/timezone"];
-/// The places below those that have files of their own.
+/// Exceptions below the system mounts that may hold real data.
 const DATA: [&str; 2] = ["/dev/shm", "/run/media"];
 /// Directories that hold far more than the project, if they are mounted whole.
 const WHOLE: [&str; 4] = ["/", "/var/lib/docker", "/var/lib/docker/containers", "/var/lib/containers"];
@@ -42,7 +42,7 @@ pub struct Project {
     containers: Vec<Container>,
 }
 
-/// What a backup of a project takes, and what it has to say.
+/// The data to back up for a project, with warnings and omissions to report.
 pub struct Survey {
     pub record: Record,
     pub warnings: Vec<String>,
@@ -139,7 +139,7 @@ impl Project {
         Ok(Survey { record: Record { open_variables: named.open_variables, ..record }, warnings, lacks })
     }
 
-    /// Gives `record` its paths: the project's `files`, and its mounts as far as `rules` allow.
+    /// Fills in the paths of `record`: the project's `files`, and its mounts as far as `rules` allow.
     fn add_paths(&self, record: &mut Record, files: BTreeSet<PathBuf>, rules: &Rules) {
         let mounts = self.containers.iter().flat_map(|container| &container.mounts);
         let binds =
@@ -289,7 +289,7 @@ pub fn directory(container: &Container) -> Option<PathBuf> {
 pub fn listed(container: &Container, label: &str) -> Vec<PathBuf> {
     let (dir, list) = (directory(container), container.labels.get(&format!("{PROJECT}.{label}")));
     let named = dir.iter().zip(list).flat_map(|(dir, list)| list.split(',').map(|file| dir.join(file)));
-    // A file that was read from standard input, or from a temporary place, is named all the same.
+    // A file that was read from standard input, or from a temporary directory, is still listed in the label.
     named.filter(|file| file.is_file()).collect()
 }
 
@@ -299,7 +299,7 @@ fn own_files(container: &Container) -> Vec<PathBuf> {
     files.chain(directory(container).filter(|dir| holds_data(dir))).collect()
 }
 
-/// Where those of `paths` really are of which a link alone would be saved.
+/// The real paths of those `paths` for which the backup would otherwise save only a symlink.
 fn led_away(paths: &[PathBuf]) -> Vec<PathBuf> {
     let away = |path: &PathBuf| {
         let top = paths.iter().filter(|top| path.starts_with(top)).min()?;

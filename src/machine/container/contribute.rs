@@ -18,7 +18,7 @@ pub struct ProjectContributor {
     pub record: Record,
     /// The output of `compose config`, if that has worked.
     pub resolved: Option<String>,
-    /// If the project is paused: the names of the dumps whose data its files have too.
+    /// If the project is paused: the names of the dumps whose data is also in the saved files.
     pub instant: Option<Vec<String>>,
     pub warnings: Vec<String>,
     pub lacks: Vec<String>,
@@ -59,7 +59,7 @@ impl Contributor for ProjectContributor {
         let program = self.record.runtime.program();
         for image in &mut self.record.images {
             let Some(name) = &image.file else { continue };
-            // Saved by its id, it has no names, so loading it moves no tag.
+            // An image saved by id has no tags, so loading it does not reassign any.
             let save = Invocation::new(program, ["save", &image.id]).without_secrets();
             let archive = Dialogue::listen(&save, &self.interrupt).map_err(|error| error.source);
             if let Err(error) = archive.and_then(|mut archive| put(sink, name, "image", &mut archive)) {

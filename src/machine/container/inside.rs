@@ -1,8 +1,8 @@
 //! Runs a database's programs inside its container, for dumps and loads alike.
 //!
-//! A command is built as for a server on this machine, and wrapped here as a whole, scripts too. Variables are
-//! passed by name, so no password stands in an argument. Where none is configured, the container's own is used:
-//! the usual images have it in their environment.
+//! A command is built as for a server on this machine, and wrapped here as a whole, scripts too. Variables are passed
+//! by name, so no password appears in an argument. Where none is configured, the container's own is used: the usual
+//! images have it in their environment.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -35,7 +35,7 @@ pub struct Inside {
 }
 
 impl Inside {
-    /// Precedes a command whose output matters, and reads the input that it leaves. Otherwise podman may drop the
+    /// Wraps a command whose output matters, and drains any input that it leaves unread. Otherwise podman may drop the
     /// end of the output, and still exit with 0.
     pub const TO_END_OF_INPUT: [&str; 4] = ["sh", "-c", r#""$@" && cat > /dev/null"#, "sh"];
 
@@ -51,7 +51,7 @@ impl Inside {
         Ok((Self { runtime, name: found.name.clone(), account }, found))
     }
 
-    /// The container that `dump` was taken in. The runtime is that which has it now, if any.
+    /// The container that `dump` was taken in. Prefers the runtime that currently has it to the recorded one.
     pub fn recorded(dump: &Attachment) -> Option<Self> {
         let name = dump.details.get("container").filter(|name| container::is_name(name))?;
         let was = Runtime::ALL
@@ -72,7 +72,7 @@ impl Inside {
         always.into_iter().chain(self.account.clone().map(|account| ("container_user", account))).collect()
     }
 
-    /// The words that precede a program and its arguments; `variables` are passed on.
+    /// The `exec` arguments that precede a program and its arguments; `variables` are passed on.
     fn words(&self, variables: impl Iterator<Item = String>) -> Vec<String> {
         let mut words: Vec<String> = [self.runtime.program(), "exec", "-i"].map(str::to_owned).into();
         words.extend(self.account.iter().map(|account| format!("--user={account}")));
@@ -90,14 +90,14 @@ impl Inside {
         inner
     }
 
-    /// The words that precede all of `words_of_load`. Docker's client may be talking to podman, which refuses a
-    /// variable without a value.
+    /// The wrapper that precedes `words_of_load`, and drops unset variables. Docker's client may be talking to podman,
+    /// which refuses a variable without a value.
     pub fn before_load(&self) -> Vec<String> {
         let words = ["sh", "-c", ONLY_SET, "sh"].map(str::to_owned);
         if self.runtime == Runtime::Docker { words.into() } else { Vec::new() }
     }
 
-    /// The words that precede a command of a load, which has `variables` and perhaps a password.
+    /// The `exec` arguments that precede a load command, which has `variables` and perhaps a password.
     pub fn words_of_load(&self, variables: impl Iterator<Item = String>) -> Vec<String> {
         self.words(variables.chain(PASSWORDS.map(str::to_owned)))
     }
@@ -111,7 +111,8 @@ pub struct Found {
 }
 
 impl Found {
-    /// Rewrites the path that a dump records for its file into that on this machine, where a load writes it.
+    /// Records the container in `dump`, and converts the recorded path of its file to the host path, where a load
+    /// writes it.
     pub fn record(&self, dump: &mut Attachment) {
         dump.details.extend(
             self.inside.facts(&self.container).into_iter().map(|(name, value)| (name.to_owned(), value)),

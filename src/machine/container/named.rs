@@ -1,6 +1,6 @@
-//! Finds the files that compose files name: `env_file`, `include`, `extends`, and those of secrets and configs.
+//! Finds the files that compose files refer to: `env_file`, `include`, `extends`, and those of secrets and configs.
 //!
-//! No container tells of them, and the project does not start without them.
+//! Inspecting the containers does not reveal them, and the project does not start without them.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use yaml_rust2::{Yaml, YamlLoader};
 use crate::parse::text::assignments;
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
-/// Keys whose values are the user's own, whatever their keys are called.
+/// Keys of free-form maps, whose own keys have no meaning to compose.
 const FREE: [&str; 5] = ["environment", "labels", "args", "options", "driver_opts"];
 
 #[derive(Debug, Default)]
@@ -27,7 +27,7 @@ pub struct Named {
 }
 
 impl Named {
-    /// Adds what the compose file `file` names; its paths begin at `directory`.
+    /// Adds the references in the compose file `file`, whose paths are relative to `directory`.
     pub fn add(&mut self, file: &Path, directory: &Path) {
         let text = read_text(file, FILE_MAX_BYTES).ok();
         let Some(documents) = text.and_then(|text| YamlLoader::load_from_str(&text).ok()) else {
@@ -58,7 +58,7 @@ impl Named {
     }
 }
 
-/// Collects the names of files in `value`, which is that of `key`; each with whether it is a compose file.
+/// Collects the file names in `value`, the value of `key`, each with a flag for compose files.
 fn search<'y>(value: &'y Yaml, key: &str, found: &mut Vec<(&'y str, bool)>) {
     match value {
         Yaml::String(name) if ["include", "env_file", "label_file", "file"].contains(&key) => {

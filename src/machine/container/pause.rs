@@ -1,8 +1,8 @@
 //! Pauses the containers that write to a project's files, and makes sure that they resume.
 //!
-//! Both are done by a script in the state directory, which stays there until they have resumed. The watchdog of
-//! `system::freeze` runs it if the backup is killed or takes too long. If the watchdog is killed too, the end of the
-//! backup's service runs it, or else the next backup.
+//! Pausing and resuming are done by a script in the state directory, which stays there until they have resumed. The
+//! watchdog of `system::freeze` runs it if the backup is killed or takes too long. If the watchdog is killed too, the
+//! end of the backup's service runs it, or else the next backup.
 //!
 //! Docker calls a paused container unhealthy until its next health check, which may be minutes away, and proxies and
 //! supervisors act on that. So a container with a health check is frozen through its control group, if possible.

@@ -63,7 +63,7 @@ impl<'c> Processes<'c> {
         inodes
     }
 
-    /// The mounts, as paths of this machine, in which a database is open for writing. A download or a log is none.
+    /// The mounts, as paths of this machine, in which a database is open for writing. Downloads and logs do not count.
     pub fn database_mounts(&self) -> BTreeSet<PathBuf> {
         let mut written = BTreeSet::new();
         for (container, process) in &self.0 {
@@ -79,7 +79,7 @@ impl<'c> Processes<'c> {
         written
     }
 
-    /// The file by which the kernel freezes `container`, if this process may write to it.
+    /// The cgroup freezer file of `container`, if this process may write to it.
     pub fn freezer(&self, container: &Container) -> Option<PathBuf> {
         let (_, process) = self.0.iter().find(|(one, _)| one.id == container.id)?;
         let groups = fs::read_to_string(process.join("cgroup")).ok()?;
@@ -108,7 +108,7 @@ fn written_inode(line: &str) -> Option<u64> {
 /// The freezer of the container `id` according to a line of `cgroup`, of either version.
 fn freezer_in(line: &str, id: &str) -> Option<PathBuf> {
     let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
-    // The container may have made groups of its own.
+    // The container may have created nested cgroups.
     let group = Path::new(group).ancestors().filter(|group| group.to_string_lossy().contains(id)).last()?;
     let group = group.strip_prefix("/").ok()?;
     match controllers {

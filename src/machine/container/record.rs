@@ -1,7 +1,7 @@
-//! What a snapshot records of a compose project, in `/.lifeboat/project`: its containers, and its volumes as volumes.
+//! What a snapshot records of a compose project, in `/.lifeboat/project`: its containers and volumes.
 //!
-//! The files of a volume are saved under the path that they had. The record says whose they are, so that a rescue can
-//! put them wherever the new runtime keeps that volume.
+//! The files of a volume are saved under the path that they had. The record maps them to their volume, so that a rescue
+//! can put them wherever the new runtime keeps that volume.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
@@ -38,7 +38,7 @@ pub struct Record {
     /// The variables of services whose values may have come from the shell that ran compose.
     #[serde(default)]
     pub open_variables: BTreeSet<String>,
-    /// All that was to be saved of it.
+    /// All paths of the project that were selected for the backup.
     pub paths: Vec<PathBuf>,
     pub containers: Vec<Container>,
     pub volumes: Vec<SavedVolume>,
@@ -53,13 +53,13 @@ pub struct Record {
     /// The compose that was installed, such as `docker compose`; empty if there was none.
     #[serde(default)]
     pub compose_program: Vec<String>,
-    /// Empty in the records of releases that have only noted each container's `image_id`.
+    /// Empty in records of earlier releases, which only stored each container's `image_id`.
     #[serde(default)]
     pub images: Vec<SavedImage>,
     /// Mounted directories that the job excludes.
     #[serde(default)]
     pub left_out: Vec<Top>,
-    /// Where the bind mounts that are reached through a link really are.
+    /// The real paths of bind mounts that are reached through a symlink.
     #[serde(default)]
     pub real_paths: BTreeMap<PathBuf, PathBuf>,
     /// The mounts in which a container had a database open for writing, or a stopped server had its data.
@@ -71,7 +71,7 @@ pub struct Record {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SavedImage {
     pub id: String,
-    /// As the first of those containers names it.
+    /// The image name that the first of those containers uses.
     pub name: String,
     /// The names by which exactly this image can be pulled.
     pub digests: Vec<String>,
@@ -86,7 +86,7 @@ pub struct SavedVolume {
     pub top: Option<Top>,
 }
 
-/// A directory with its owner and mode, which a runtime would choose anew.
+/// A directory with its owner and mode, which a runtime would not preserve when it recreates it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Top {
     pub path: PathBuf,
@@ -96,14 +96,14 @@ pub struct Top {
 }
 
 impl Top {
-    /// One that cannot be looked at is reported by the backup, as any source is.
+    /// Uses defaults if `stat` fails; the backup reports that error, as for any source.
     pub fn of(path: &Path) -> Self {
         let found = path.metadata().map(|found| (found.uid(), found.gid(), found.mode() & 0o7777));
         let (uid, gid, mode) = found.unwrap_or((0, 0, 0o755));
         Self { path: path.to_owned(), uid, gid, mode }
     }
 
-    /// The words that call `function` of a script with `place`, the owner and the mode.
+    /// The arguments that call `function` of a script with `place`, the owner and the mode.
     pub fn call(&self, function: &str, place: &Path) -> Vec<String> {
         let (owner, mode) = (format!("{}:{}", self.uid, self.gid), format!("{:o}", self.mode));
         vec![function.to_owned(), place.display().to_string(), owner, mode]
@@ -135,7 +135,7 @@ impl Volume {
         }
     }
 
-    /// Whether the runtime has named it, so that a new container gets another one.
+    /// Whether the runtime generated its name, so that a new container gets another volume.
     pub fn is_anonymous(&self) -> bool {
         self.name.len() == 64 && self.name.bytes().all(|byte| byte.is_ascii_hexdigit())
     }
@@ -149,7 +149,7 @@ impl Container {
 }
 
 impl Record {
-    /// The first container that has `volume`, and where it has it.
+    /// The first container that mounts `volume`, and the mount point.
     pub fn user_of(&self, volume: &Volume) -> Option<(&Container, &str)> {
         self.containers.iter().find_map(|container| {
             let mount = container
@@ -160,7 +160,7 @@ impl Record {
         })
     }
 
-    /// A volume as people know it.
+    /// A volume's display name.
     pub fn title(&self, volume: &Volume) -> String {
         match self.user_of(volume).filter(|_| volume.is_anonymous()) {
             Some((container, target)) => {
@@ -182,7 +182,7 @@ impl Record {
         Some(self.real(path))
     }
 
-    /// Where `path` really was, if a link led to it.
+    /// The real path of `path` at the time of the backup, with symlinks resolved.
     pub fn real(&self, path: &Path) -> PathBuf {
         self.real_paths.get(path).map_or(path, PathBuf::as_path).to_owned()
     }
@@ -203,8 +203,8 @@ impl Record {
         self.saves(path) && !self.mounted().chain(self.files()).any(|own| own.starts_with(path))
     }
 
-    /// Whether the folder `path` belongs to people or to the machine, whatever the project keeps in it: a home
-    /// directory, /etc, or a top directory such as /srv in which the project lies.
+    /// Whether `path` is a user or system directory, even if the project keeps files in it: a home directory, /etc, or
+    /// a top directory such as /srv in which the project lies.
     pub fn is_common(&self, path: &Path) -> bool {
         let has_project =
             self.directory.as_ref().is_some_and(|directory| self.real(directory).starts_with(path));
@@ -234,8 +234,8 @@ impl Record {
         outermost(self.containers.iter().flat_map(|container| self.written_by(container)))
     }
 
-    /// Those in which the project may keep its own data: its volumes, its directory, and wherever it had a database open for
-    /// writing. Others may be shared with people and programs, as a folder of films is.
+    /// The writable paths that may hold the project's own data: its volumes, its directory, and wherever it had a
+    /// database open for writing. Others may be shared with people and programs, as a folder of films is.
     pub fn own_data(&self) -> Vec<PathBuf> {
         let real = |path: &PathBuf| self.real(path);
         let volumes = self.volumes.iter().filter(|saved| saved.volume.backing() == Backing::Runtime);
@@ -262,7 +262,7 @@ impl Record {
         (!program.is_empty()).then_some((directory, call))
     }
 
-    /// Gives the containers their faults, from the text of the detail [`FAULTS`].
+    /// Sets the containers' faults from the text of the detail [`FAULTS`].
     pub fn with_faults(mut self, faults: &str) -> Self {
         for one in &mut self.containers {
             let mut lines = faults.lines().filter_map(|line| line.split_once(' '));
@@ -272,7 +272,8 @@ impl Record {
         self
     }
 
-    /// The containers that belong running. If none ran, the project may have been stopped for its backup.
+    /// The containers that should be running. If none ran, this is all of them: the project may have been stopped for
+    /// its backup.
     pub fn wanted(&self) -> impl Iterator<Item = &Container> {
         let is_stopped = self.is_stopped();
         self.containers.iter().filter(move |container| container.is_running || is_stopped)

@@ -13,7 +13,7 @@ use crate::parse::containers::parse_images;
 const ANSWER_LIMIT: Duration = Duration::from_secs(120);
 const ANSWER_MAX_BYTES: usize = 16 << 20;
 
-/// Ends the name of a file with the text of `pins`. It is no part of the project.
+/// The name suffix of a file that holds the output of `pins`. Such a file is not part of the project.
 pub const PINS: &str = "lifeboat-images.yml";
 
 /// The output of `compose config`; `Ok(None)` if the project has no compose file here, or compose is not installed.
@@ -41,16 +41,16 @@ pub fn resolved(record: &Record) -> Result<Option<String>, String> {
     }
 }
 
-/// The resolved file `text`; every key of it is a bad value if it cannot be read.
+/// Parses the resolved compose file. Returns `Yaml::BadValue` if it is invalid.
 pub fn parse(text: &str) -> Yaml {
     YamlLoader::load_from_str(text).ok().and_then(|all| all.into_iter().next()).unwrap_or(Yaml::BadValue)
 }
 
-/// A compose file that gives each service the image that it ran, if the `resolved` file names another for any: somebody
-/// had begun an upgrade by editing it.
+/// A compose override that pins each service to the image that it ran, if the `resolved` file names another. This
+/// happens if somebody edited the file for an upgrade, but had not yet applied it.
 pub fn pins(record: &Record, resolved: &str) -> Option<String> {
     let document = parse(resolved);
-    // podman completes the names.
+    // podman expands short image names.
     let differs = |one: &&Container| {
         document["services"][one.service()]["image"].as_str().is_some_and(|named| {
             !one.image.ends_with(named) && !one.image.ends_with(&format!("{named}:latest"))
@@ -61,7 +61,7 @@ pub fn pins(record: &Record, resolved: &str) -> Option<String> {
     (!services.is_empty()).then(|| json!({ "services": services }).to_string())
 }
 
-/// Says which variables the containers have with other values than the `resolved` file gives them, if there are any.
+/// A warning that lists the variables whose values in the containers differ from the `resolved` file, if any.
 pub fn unapplied(record: &Record, resolved: &str) -> Option<String> {
     let document = parse(resolved);
     let differs = |name: &&String| {

@@ -44,7 +44,7 @@ pub struct Container {
     /// Not stored.
     #[serde(skip)]
     pub has_health_check: bool,
-    /// What was wrong with it, as words that follow its name. Not stored.
+    /// A description of its failure, phrased to follow its name. Not stored.
     #[serde(skip)]
     pub fault: Option<String>,
     /// `no`, `always`, `unless-stopped`, `on-failure`.

@@ -136,7 +136,7 @@ pub struct Firewall {
 }
 
 impl Address {
-    /// The network that it is in, such as `192.0.2.0/24`; `None` for one that every link has.
+    /// The network that it is in, such as `192.0.2.0/24`; `None` unless the address has global scope.
     pub fn subnet(&self) -> Option<String> {
         let start = match self.address.parse().ok().filter(|_| self.scope == "global")? {
             IpAddr::V4(one) => IpAddr::V4((one.to_bits() & !u32::MAX.unbounded_shr(self.prefix)).into()),
@@ -145,7 +145,7 @@ impl Address {
         Some(format!("{start}/{}", self.prefix))
     }
 
-    /// Whether the machine's own configuration has set it.
+    /// Whether it is a statically configured global address.
     pub fn is_fixed(&self) -> bool {
         self.scope == "global" && !self.is_dynamic
     }
@@ -157,7 +157,7 @@ impl Address {
 }
 
 impl Interface {
-    /// The address that a network card was made with; `None` for any other interface.
+    /// The permanent MAC address of a physical interface; `None` for any other interface.
     pub fn card_address(&self) -> Option<&str> {
         self.permanent_mac
             .as_deref()
@@ -167,7 +167,7 @@ impl Interface {
 }
 
 impl Network {
-    /// `top`, and the bonds, VLANs and cards below it.
+    /// `top`, and the bonds, VLANs and physical interfaces below it.
     pub fn stack_of<'a>(&'a self, top: &'a Interface) -> Vec<&'a Interface> {
         let mut found = vec![top];
         while let Some(next) = self.interfaces.iter().find(|one| {
@@ -181,7 +181,8 @@ impl Network {
         found
     }
 
-    /// The interfaces that have an address and lead to a card. That with the default route comes first.
+    /// The interfaces that have an address and are backed by a physical interface. The one with the default route comes
+    /// first.
     pub fn connected(&self) -> Vec<&Interface> {
         let is_connected = |one: &&Interface| {
             one.addresses.iter().any(|address| address.scope == "global")
@@ -192,7 +193,7 @@ impl Network {
         all
     }
 
-    /// The networks on which the card `name` has an address, itself or through a bridge, bond or VLAN.
+    /// The networks on which the physical interface `name` has an address, itself or through a bridge, bond or VLAN.
     pub fn subnets(&self, name: &str) -> Vec<String> {
         let above =
             self.connected().into_iter().filter(|top| self.stack_of(top).iter().any(|one| one.name == name));

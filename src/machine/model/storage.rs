@@ -230,7 +230,8 @@ impl Device {
         matches!(&self.kind, DeviceKind::Volume(volume) if volume.segment_type == "thin-pool")
     }
 
-    /// Whether it only shows the contents of a volume, as half of a mirror does, a thin pool, or what lies below a snapshot.
+    /// Whether it is an internal LVM device that only exposes a volume's contents: a mirror leg, a thin pool, or the
+    /// device below a snapshot.
     pub fn is_inside_lvm(&self) -> bool {
         self.is_thin_pool() || matches!(&self.kind, DeviceKind::Other { name } if name == "lvm")
     }
@@ -252,7 +253,7 @@ impl Storage {
         self.devices.iter().filter(move |device| device.parents.iter().any(|parent| parent == key))
     }
 
-    /// The device `key` and, if it has a part of a btrfs, those with the other parts. A mount names any one of them.
+    /// The device `key` and, if it belongs to a multi-device btrfs, the other members. A mount names any one of them.
     pub fn members(&self, key: &str) -> Vec<&Device> {
         fn pool(device: &Device) -> Option<&str> {
             let is_btrfs = matches!(&device.content, Some(Content::FileSystem(fs)) if fs.fs_type == "btrfs");

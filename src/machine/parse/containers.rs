@@ -10,8 +10,8 @@ use crate::model::Sensitive;
 use crate::model::containers::{Container, ContainerMount, ContainerNetwork, Image, Volume};
 use crate::parse::{json, text};
 
-/// A container that was restarted this often, and last within so many seconds, is caught between two crashes. One restart is
-/// usual after a boot, when a service starts before its database.
+/// A container that was restarted this often, and last within so many seconds, is in a crash loop. One restart is usual
+/// after a boot, when a service starts before its database.
 const CRASH_LOOPS: [(u64, i64); 2] = [(2, 60), (10, 600)];
 
 const NOTHING: &Value = &Value::Null;
@@ -76,7 +76,8 @@ fn container(item: &Value) -> Option<Container> {
     })
 }
 
-/// What is wrong with the container `item` at `now`. One that somebody has stopped, or that has done its work, is well.
+/// What is wrong with the container `item` at `now`. One that was stopped deliberately, or that exited successfully, is
+/// healthy.
 fn fault(item: &Value, now: Timestamp) -> Option<String> {
     let state = below(item, "State");
     let status = below(state, "ExitCode").as_i64().unwrap_or(0);
@@ -91,7 +92,7 @@ fn fault(item: &Value, now: Timestamp) -> Option<String> {
     let has_failed = (1..128).contains(&status)
         || [132, 134, 135, 139].contains(&status)
         || json::flag(state, "OOMKilled");
-    // Some programs answer `stop` with a failure. Had this one crashed, its restart policy would have started it again.
+    // Some programs exit with an error on `stop`. Had this one crashed, its restart policy would have started it again.
     let policy = json::text(below(below(item, "HostConfig"), "RestartPolicy"), "Name");
     let was_stopped = matches!(policy.as_deref(), Some("always" | "unless-stopped" | "on-failure"))
         && below(item, "RestartCount").as_u64() == Some(0)

@@ -34,7 +34,7 @@ pub fn parse(output: &str) -> (Vec<Package>, Vec<String>) {
     (packages, keys)
 }
 
-/// Marks the manually installed packages, listed in `asked_for` as `name` or `name.arch`.
+/// Marks the manually installed packages, which are listed as `name` or `name.arch`.
 pub fn mark(packages: &mut [Package], asked_for: &str) {
     let names: BTreeSet<&str> = text::lines(asked_for, "#").collect();
     if names.is_empty() {

@@ -38,7 +38,7 @@ pub(super) fn ours(test: &str, then: &str, words: &[&str]) -> CommandLine {
 /// not recognise a bind mount within one file system.
 const IS_BOUND: &str = script!("boot/is_bound.sh").trim_ascii();
 
-/// Makes `action`, which binds `from` to `place`, last for one run.
+/// Makes the bind mount `action` volatile, so that it is unmounted at the end of the run.
 pub(super) fn bound(action: Action, from: &str, place: &str) -> Action {
     let check = Some(Check::Succeeds(ours(IS_BOUND, "", &[place, from])));
     Action { check, volatile: true, release: vec![ours(IS_BOUND, "umount \"$0\"", &[place, from])], ..action }

@@ -33,7 +33,7 @@ pub fn plan(asked: &BareMetal<'_>) -> Result<Rebuild, RebuildError> {
     Ok(rebuild)
 }
 
-/// The obstacle if `/` lies on the machine's own disks, but on no device that a rebuild could make, as with ZFS.
+/// Returns an error if `/` is on the machine's own disks, but on no device that a rebuild could make, as with ZFS.
 pub fn obstacle_of_root(storage: &Storage) -> Option<RebuildError> {
     let root = storage.mounts.iter().rfind(|mount| mount.target == "/")?;
     // A path below /dev that lsblk has not listed is reported as disks that were not captured.

@@ -24,14 +24,15 @@ const BOUND: &[&str] = &["/dev", "/proc", "/sys", "/run"];
 const EFI_VARIABLES: &str = "/sys/firmware/efi/efivars";
 const EFI_DIRECTORY: &str = "/boot/efi";
 
-/// Makes the swap file `$0` of `$1` bytes, which backups leave out, unless its disk is left out too. btrfs swaps only
-/// to a file that it does not copy on writes.
+/// Makes the swap file `$0` of `$1` bytes, which backups leave out, unless its disk is left out too. On btrfs, a swap
+/// file must have copy-on-write disabled.
 const SWAP_FILE: &str = script!("boot/swap_file.sh").trim_ascii();
 
 /// With `MODULES=dep`, the drivers would be those for the rescue system's loop device.
 const FOR_ANY_HARDWARE: &str = script!("boot/any_hardware.sh").trim_ascii();
 
-/// Writes `$2` for the device `$1` in the file `$0`. Unless udev runs, grub-mkconfig names the rescue system's device.
+/// Replaces the root device `$1` with `$2` in the file `$0`. Unless udev runs, grub-mkconfig names the rescue system's
+/// device.
 const ROOT_BY_NAME: &str =
     r#"for node in "$1" "$(readlink -f "$1")"; do sed -i "s|root=$node\\b|root=$2|" "$0"; done"#;
 
@@ -191,7 +192,7 @@ impl BootPlanner<'_> {
         others.filter(|one| stack.mounted_at(&one.key) != Some(first)).map(copy).collect()
     }
 
-    /// A container that was made anew knows only the passphrase that was asked for.
+    /// Adds the key files to newly formatted LUKS containers, which only have the passphrase that the user entered.
     fn key_files(&self) -> Vec<(&str, CommandLine)> {
         let (stack, mut all) = (self.stack, Vec::new());
         for entry in stack.storage().crypttab.iter().filter(|entry| entry.key_file.starts_with('/')) {

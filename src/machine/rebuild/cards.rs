@@ -1,7 +1,8 @@
-//! Lets each network card of the new machine take the place of an old one.
+//! Maps the new machine's network interfaces to those of the old machine.
 //!
-//! The new card gets the old one's name from udev, and its hardware address replaces the old one in the network's files. That
-//! serves netplan, networkd, NetworkManager and ifupdown alike, and firewalls and all else that names an interface too.
+//! udev gives the new interface the old one's name, and its MAC address replaces the old one in the network
+//! configuration. That works for netplan, networkd, NetworkManager and ifupdown, and for firewalls and anything else
+//! that names an interface.
 
 use std::collections::BTreeMap;
 
@@ -24,12 +25,12 @@ const OTHER_FILES: [&str; 3] = [
 
 type Reason<'a> = &'a dyn Fn(&Interface, &Card) -> bool;
 
-/// The cards that the machine has used; those that lead to its gateway come first.
+/// The physical interfaces that the machine used; those that lead to its gateway come first.
 pub fn used(network: &Network) -> Vec<&Interface> {
     let connected = network.connected().into_iter().flat_map(|top| network.stack_of(top));
     let mut used: Vec<&Interface> = Vec::new();
     for one in connected.chain(network.interfaces.iter().filter(|one| one.master.is_some())) {
-        // Azure shows a card twice, with one address.
+        // Azure shows an interface twice, with the same MAC address.
         if one.card_address().is_some() && used.iter().all(|other| other.card_address() != one.card_address())
         {
             used.push(one);
@@ -38,8 +39,8 @@ pub fn used(network: &Network) -> Vec<&Interface> {
     used
 }
 
-/// The card `here` for each old name. What is not `decided`, by name and hardware address, goes by the old hardware address, then by
-/// network, cable, name and order.
+/// Picks an interface from `here` for each old name. `decided` has explicit pairs of name and MAC address. The rest are
+/// matched by the old MAC address, then by subnet, link state, name and order.
 pub fn choose<'a>(
     network: &'a Network,
     here: &[Card],
@@ -131,7 +132,7 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
         {
             return Err(RebuildError::Hostile { what: "network interface", name });
         }
-        // A bridge, bond or VLAN takes its card's address, but has no path.
+        // A bridge, bond or VLAN inherits its interface's MAC address, but has no path.
         let text = format!("[Match]\nMACAddress={mac}\nPath=*\n\n[Link]\nName={name}\n");
         let operation = file(stack, &format!("/etc/systemd/network/10-lifeboat-{name}.link"), &text, 0o644);
         rebuild.actions.push(step(
@@ -144,7 +145,7 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
     Ok(())
 }
 
-/// The card that has `name` before udev runs.
+/// The interface that has `name` before udev runs.
 fn named_by_kernel<'a>(name: &str, here: &'a [Card]) -> Option<&'a Card> {
     let number: usize = name.strip_prefix("eth")?.parse().ok()?;
     here.iter().find(|card| card.name == name).or(here.get(number)).filter(|_| here.len() > 1)

@@ -1,4 +1,4 @@
-//! Holds the old machine against the new one: for the table that precedes a rebuild, and for the comparison that ends it.
+//! Compares the old machine with the new one, for the table shown before a rebuild and for the check after it.
 
 use std::collections::BTreeSet;
 
@@ -74,8 +74,8 @@ pub(super) fn compare_disks(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<
     note_twins(stack, &mut rebuild.warnings)
 }
 
-/// A rebuild gives its disks the old UUIDs before it fills them. Where serial numbers do not tell such a disk from the original,
-/// the other disks of that rebuild do.
+/// A rebuild gives its disks the old UUIDs before it fills them. If serial numbers cannot distinguish such a disk from
+/// the original, it is suspect if a target disk also has old UUIDs.
 fn may_be_unfinished(stack: &Stack<'_>, here: &str) -> bool {
     let present = &stack.options.present;
     let old = Vec::from_iter(stack.storage().devices.iter().filter_map(|device| match &device.kind {
@@ -140,7 +140,7 @@ pub(super) fn compare_firmware(stack: &Stack<'_>, hardware: &mut Comparison) {
     });
 }
 
-/// What the last step looks for.
+/// The properties that the final inspection verifies.
 pub(super) fn likeness(stack: &Stack<'_>) -> Likeness {
     let (storage, mut likeness) = (stack.storage(), Likeness::default());
     for device in stack.devices() {

@@ -15,7 +15,7 @@ use crate::script;
 pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
     let mut made: BTreeMap<&str, String> = BTreeMap::new();
     let mut seen: BTreeSet<&str> = BTreeSet::new();
-    // A pool shows the beginning of one of its volumes.
+    // Skip thin pools: a pool's device exposes the signature of one of its volumes.
     for device in stack.devices().filter(|device| !device.is_thin_pool()) {
         rebuild.unmounted.extend(unmounted(stack, device));
         let action = match &device.content {

@@ -1,4 +1,4 @@
-//! What a rebuild knows of the new machine, and what it says about the differences from the old one.
+//! The hardware of the new machine, and a report of how it differs from the old one.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -7,15 +7,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::rebuild::survivors::Signature;
 
-/// The machine that runs a rebuild. Images start on another, so for them only its tools are known.
+/// The machine that runs a rebuild. Disk images boot on another machine, so for them only the tools' capabilities are
+/// filled in.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Present {
     /// The node of each disk that is overwritten, by its name in the plan.
     pub nodes: BTreeMap<String, String>,
     pub cards: Vec<Card>,
-    /// What the disks hold that are not overwritten.
+    /// The signatures on the disks that are not overwritten.
     pub contents: Vec<Signature>,
-    /// What the others hold.
+    /// The signatures on the disks that are overwritten.
     pub overwritten: Vec<Signature>,
     pub has_secure_boot: bool,
     /// What `mkfs` says about its features, by the type of file system.
@@ -27,7 +28,7 @@ pub struct Card {
     pub name: String,
     pub mac: String,
     pub driver: Option<String>,
-    /// Unknown while the card is switched off.
+    /// `None` while the interface is down.
     pub has_link: Option<bool>,
     /// The networks on which the rescue system uses it.
     pub subnets: Vec<String>,
@@ -38,7 +39,7 @@ pub struct Comparison {
     pub rows: Vec<Change>,
     /// The mount points of the file systems that have survived. Nothing is restored to them.
     pub kept: Vec<String>,
-    /// The mount points of those that are made.
+    /// The mount points of the file systems that are recreated.
     pub rebuilt: Vec<String>,
     /// The keys of the old disks whose file systems have all survived.
     pub kept_disks: Vec<String>,

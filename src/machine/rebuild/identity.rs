@@ -97,7 +97,7 @@ fn tables(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) {
     }
 }
 
-/// A start waits for the swap area from which the machine may resume. Where fstab has its kernel name, these files may too.
+/// Booting waits for the resume swap device. If fstab uses its kernel name, these files may too.
 fn resume(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) {
     let swaps =
         stack.storage().fstab.iter().filter(|entry| entry.fs_type == "swap" && names_hardware(&entry.source));
@@ -113,7 +113,7 @@ fn resume(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) {
     }
 }
 
-/// Old and new options of the entries in fstab that have `subvolid`, for subvolumes get other numbers.
+/// Old and new options of the entries in fstab that have `subvolid`, because recreated subvolumes get other ids.
 fn subvolumes_by_name(stack: &Stack<'_>) -> BTreeMap<String, String> {
     let (storage, mut values) = (stack.storage(), BTreeMap::new());
     for entry in &storage.fstab {

@@ -1,7 +1,7 @@
-//! Looks at a rebuilt machine as its next boot will: every device and file that fstab, crypttab and the boot loader
-//! name must be on the new disks.
+//! Checks that a rebuilt machine can boot: every device and file that fstab, crypttab and the boot loader name must be
+//! on the new disks.
 //!
-//! The rescue system has devices of its own, so a name counts only if one of the new devices answers to it.
+//! The rescue system has devices of its own, so a name counts only if it refers to one of the new devices.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -35,10 +35,10 @@ pub struct Inspection {
     pub grub: Option<String>,
     /// Where the EFI system partition is mounted, if UEFI starts the machine.
     pub efi: Option<String>,
-    /// The kernels that had an initial RAM disk, each with that.
+    /// The kernels that had an initial RAM disk, each with its path.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kernels: Vec<(String, String)>,
-    /// False if no boot loader was installed, so that only the tables are looked at.
+    /// False if no boot loader was installed, in which case only fstab and crypttab are checked.
     pub has_loader: bool,
     #[serde(default, skip_serializing_if = "Likeness::is_empty")]
     pub likeness: Likeness,
@@ -70,7 +70,7 @@ impl Inspection {
     }
 }
 
-/// One spelling for all ways to name a device by a tag.
+/// Normalises the different ways to name a device by UUID or label.
 fn plain(name: &str) -> String {
     for (_, tag, directory) in TAGS {
         let linked = name.strip_prefix(&format!("/dev/disk/{directory}/")).map(|it| it.replace("\\x20", " "));
@@ -155,7 +155,7 @@ impl Inspector<'_> {
         }
     }
 
-    /// Looks at `file` up to the end of its first entry; later ones may be of other systems. False if it has none.
+    /// Checks `file` up to the end of its first entry; later ones may be of other systems. False if it has none.
     fn first_entry(&mut self, file: &str) -> bool {
         let mut has_kernel = false;
         for line in self.text(file).lines() {

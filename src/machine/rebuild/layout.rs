@@ -1,7 +1,7 @@
 //! Places partitions on a disk of another size.
 //!
 //! On a larger disk one partition grows: the one that holds `/`, or else the largest suitable one. On a smaller disk,
-//! `sizes` says what each gives up. The partitions after them move by whole MiB, so that they stay aligned.
+//! `sizes` decides how much each shrinks. The partitions after them move by whole MiB, so that they stay aligned.
 
 use crate::action::Place;
 use crate::model::storage::content::{Content, PartitionTable};
@@ -122,7 +122,7 @@ fn place<'a>(
     Ok(children.iter().map(new).collect())
 }
 
-/// The size of an extended partition. Its device does not tell: the kernel shows only the first sectors.
+/// The size of an extended partition. Its device cannot be used for that: the kernel shows only the first sectors.
 fn extended_bytes(table: &PartitionTable, extended: &Partition, all: &[(&Device, &Partition)]) -> u64 {
     let dumped = table.dump.as_deref().and_then(|dump| sfdisk::parse(dump, table.sector_bytes));
     let dumped =

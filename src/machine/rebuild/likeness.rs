@@ -1,4 +1,4 @@
-//! Compares a capture of the new disks with that of the old ones: a tool may have made something else than it was told to.
+//! Compares a capture of the new disks with that of the old ones: a tool may not have created what was requested.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,8 @@ pub struct Likeness {
     pub survivors: Vec<String>,
     /// The serial numbers and hardware addresses that the new machine does not have.
     pub old_names: Vec<String>,
-    /// The drivers and slots of the cards that are gone. Settings that choose a card by those will not find the new one.
+    /// The drivers and bus addresses of the network interfaces that are gone. Settings that match an interface by those
+    /// will not find the new one.
     pub old_cards: Vec<String>,
 }
 
@@ -24,9 +25,9 @@ pub struct Expected {
     pub title: String,
     /// Its node during the rebuild; it may name a target disk.
     pub node: String,
-    /// What the old one was, and the new one must be too.
+    /// The properties of the old device that the new one must have too.
     facts: Vec<String>,
-    /// The old kernel may know no others. Empty if they were not captured.
+    /// The old file system's features; the old kernel may not support any others. Empty if they were not captured.
     features: Vec<String>,
 }
 

@@ -162,7 +162,7 @@ fn create_volume(volume: &LogicalVolume, size_bytes: u64) -> Result<CommandLine,
     match (volume.segment_type.as_str(), &volume.pool) {
         ("linear", _) => more(&["--size", &size]),
         (kind, _) if kind == "striped" || kind.starts_with("raid") && kind != "raid1" => {
-            // lvs counts those with parity or copies too.
+            // The stripe count of lvs includes parity and mirror stripes.
             let stripes = data_members(kind.split('_').next().unwrap_or(kind), volume.stripes);
             more(&["--size", &size, "--type", kind, "--stripes", &stripes.to_string()]);
             if volume.stripe_bytes > 0 {

@@ -109,7 +109,7 @@ fn btrfs(fs: &FileSystem, help: &str) -> Vec<String> {
         if fs.features.iter().any(|own| own == name) { (*name).to_owned() } else { format!("^{name}") }
     };
     let features = Vec::from_iter(known.map(switch)).join(",");
-    // Before version 6.3, that one had an option of its own.
+    // Before version 6.3, `free-space-tree` was set with a separate option.
     let lacks_tree = !fs.features.iter().any(|own| own == "free-space-tree") && !fs.features.is_empty();
     let is_apart = help.contains("--runtime-features") && !help.contains("free-space-tree");
     let profile = |kind: &str| fs.profiles.get(kind).map(|profile| profile.to_lowercase());

@@ -1,10 +1,10 @@
 //! Rebuilds a machine from its captured state: pure functions from state, disk mapping and options to a list
 //! of actions. Nothing here examines the current machine or executes anything.
 //!
-//! For bare metal, the captured devices are processed once, parents first: `layout` places partitions,
-//! `layers` creates arrays, LUKS containers and volumes, `file_systems` and `mounts` follow, and after the files were
-//! restored, `boot` makes the machine bootable. Everything keeps its UUID, so most of the configuration stays valid.
-//! `identity`, `cards` and `ties` change what names the old hardware; `contrast` holds the old against the new.
+//! For bare metal, the captured devices are processed once, parents first: `layout` places partitions, `layers` creates
+//! arrays, LUKS containers and volumes, `file_systems` and `mounts` follow, and after the files were restored, `boot`
+//! makes the machine bootable. Everything keeps its UUID, so most of the configuration stays valid. `identity`, `cards`
+//! and `ties` update references to the old hardware; `contrast` compares the old machine with the new.
 //!
 //! `converge` is for a running machine, and adds everything missing, from packages to units.
 //!

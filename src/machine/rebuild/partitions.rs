@@ -49,7 +49,8 @@ fn partition(
         CommandLine::new(["wipefs", "--quiet", "--all", "--force", &node]),
         sfdisk.reads(script(stack, device, table, mapped)?),
         CommandLine::new(["partx", "--update", &node]),
-        // That stops at a gap in the numbers, as before logical partitions. This fails for those that are there.
+        // `--update` stops at a gap in the numbers, as before logical partitions. `--add` fails for partitions that
+        // already exist.
         CommandLine::new(["partx", "--add", &node]).accepts(&[1]),
         CommandLine::new(["sh", "-c", SETTLE, &node].map(str::to_owned).into_iter().chain(parts)),
     ];

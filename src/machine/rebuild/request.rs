@@ -1,4 +1,4 @@
-//! A request to rebuild a machine on empty disks, and the actions that answer it.
+//! A request to rebuild a machine on empty disks, and the resulting plan.
 
 use crate::action::{Action, DiskIdentity, TargetDisk};
 use crate::model::SystemState;
@@ -36,7 +36,7 @@ pub struct Options {
     pub interfaces: Vec<InterfaceHere>,
     pub protected: Vec<DiskIdentity>,
     pub present: Present,
-    /// The directories that the machine showed in a second place.
+    /// The bind mounts of the captured machine.
     pub binds: Vec<Bind>,
 }
 
@@ -60,7 +60,7 @@ pub struct Identity {
     pub host_name: Option<String>,
 }
 
-/// What the machine had at `source`, and showed at `target` too.
+/// A bind mount of `source` at `target`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bind {
     pub source: String,

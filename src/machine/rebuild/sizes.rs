@@ -20,12 +20,12 @@ const DEPTH_MAX: usize = 8;
 #[derive(Clone, Copy)]
 struct Squeeze<'a> {
     stack: &'a Stack<'a>,
-    /// Whether swap and /boot take part.
+    /// Whether swap and /boot may shrink too.
     is_hard: bool,
     depth: usize,
 }
 
-/// How many of its members' sizes an array has.
+/// The capacity of an array, as a multiple of its member size.
 pub(super) fn data_members(level: &str, members: u32) -> u32 {
     match level {
         "raid1" => 1,
@@ -36,7 +36,8 @@ pub(super) fn data_members(level: &str, members: u32) -> u32 {
     }
 }
 
-/// What each of `devices` gives up, in multiples of `unit_bytes`, to save `wanted_bytes`. The error has the bytes that are missing.
+/// How much each of `devices` shrinks, in multiples of `unit_bytes`, to save `wanted_bytes`. The error has the bytes
+/// that are missing.
 pub(super) fn cuts(
     stack: &Stack<'_>,
     devices: &[&Device],
@@ -82,11 +83,11 @@ pub(super) fn gain_bytes(stack: &Stack<'_>, group: &VolumeGroup) -> i128 {
     let extent = i128::from(group.extent_bytes.max(1));
     let physical = group.devices.iter().filter_map(|key| stack.storage().device(key));
     let changes = physical.map(|device| i128::from(stack.size(&device.key)) - i128::from(device.size_bytes));
-    // A smaller one is made anew, and its metadata may then take another extent.
+    // A smaller physical volume is recreated, and its metadata may then take another extent.
     changes.map(|change| (change.div_euclid(extent) - i128::from(change < 0)) * extent).sum()
 }
 
-/// The volumes whose size is what they take from `group`.
+/// The volumes whose size equals the space that they occupy in `group`.
 fn resizable<'a>(stack: &Stack<'a>, group: &VolumeGroup) -> Vec<&'a Device> {
     let volumes = stack.volumes(&group.name).into_iter();
     volumes
@@ -133,7 +134,7 @@ impl Squeeze<'_> {
         slack.min(device.size_bytes.saturating_sub(SPARE_BYTES))
     }
 
-    /// Each of several physical volumes is offered all of it; `of_volume` refuses if they have taken too much together.
+    /// Each physical volume may use the slack of its whole group; `of_volume` fails if together they shrink too much.
     fn slack_of_group(self, physical: &PhysicalVolume) -> u64 {
         let mut groups = self.stack.storage().volume_groups.iter();
         let Some(group) = groups.find(|group| Some(&group.name) == physical.group.as_ref()) else { return 0 };

@@ -1,7 +1,7 @@
 //! Finds the devices of a lost machine that are still there.
 //!
-//! A device is known by the UUID of what it holds, not by its disk's serial number: a cloud gives a volume another one, and a
-//! disk that was wiped keeps its own.
+//! A device is known by the UUID of what it holds, not by its disk's serial number: a cloud volume may get a new serial
+//! number, and a wiped disk keeps its old one.
 
 use std::collections::BTreeMap;
 
@@ -62,7 +62,7 @@ pub fn find<'a>(
         };
         found.extend(disk.map(|disk| (device.key.as_str(), disk)));
     }
-    // A btrfs that lacks a member is not mounted at the start.
+    // A btrfs that lacks a member is not mounted at boot.
     let parts = found.clone();
     found.retain(|key, _| storage.members(key).iter().all(|one| parts.contains_key(one.key.as_str())));
     found

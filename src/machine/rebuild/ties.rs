@@ -1,4 +1,4 @@
-//! Mends the settings, besides fstab and the network's, that tie a system to its old disks or its old instance.
+//! Fixes the settings, besides fstab and the network's, that tie a system to its old disks or its old instance.
 
 use crate::action::CommandLine;
 use crate::model::storage::{Device, DeviceKind};
@@ -23,7 +23,7 @@ pub(super) fn loosen(
     }
     if has("debconf") && has("grub") {
         let answer = |question: &str, is_meant: fn(&Device) -> bool| {
-            // Nobody knows the name that an image will have. Without an answer, the next upgrade asks.
+            // The future device name of an image is unknown. Without a debconf answer, the next upgrade asks.
             let nodes = stack
                 .devices()
                 .filter(|one| is_meant(one) && !stack.is_in_images())

@@ -5,8 +5,8 @@
 //! record remains, and the job's next run first removes everything listed there. `btrfs`, `lvm` and `zfs`
 //! build their plans from their tools' output, through a [`Runner`] so that tests can use recorded output.
 //!
-//! The walk reads contents from the snapshot, but paths, patterns and the catalogue use the original names. A
-//! btrfs snapshot keeps inode numbers and change times, so unchanged files are not read again.
+//! The walk reads contents from the snapshot, but paths, patterns and the files cache use the original names. A btrfs
+//! snapshot keeps inode numbers and change times, so unchanged files are not read again.
 //!
 //! A snapshot contains one file system, subvolume or dataset: other file systems mounted below it are not
 //! included. Those that are sources get their own snapshots; the others are listed in [`Planned::missing`].

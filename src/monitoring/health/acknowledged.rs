@@ -1,4 +1,5 @@
-//! The problems that a person has judged and closed. Each is known by its occasion, so that the next of its kind is news.
+//! The problems that an operator has acknowledged. Each is identified by an occurrence key, so a later problem of the
+//! same kind is reported again.
 
 use std::path::Path;
 
@@ -9,7 +10,7 @@ const FILE: &str = "acknowledged.json";
 const FILE_MAX_BYTES: u64 = 1 << 20;
 const KEPT_MAX: usize = 10_000;
 
-/// Hashes of the occasions, the newest first.
+/// Hashes of the occurrence keys, the newest first.
 #[derive(Clone, Debug, Default)]
 pub struct Acknowledged(Vec<String>);
 

@@ -1,8 +1,8 @@
-//! The events by which channels hear of the open problems, and of their ends.
+//! Builds the notification events for open problems and their resolutions.
 //!
-//! Each problem carries its own, so a channel cannot know more or less than `status`. A failure and a missed objective of
-//! one job share a key, so people hear of one problem. A host with a writer's key needs no channel: the machine that
-//! watches it passes its troubles on.
+//! Each problem carries its own events, so channels report exactly what `status` shows. A failure and a missed
+//! objective of the same job share a key, so they are reported as one problem. A host with a writer's key needs no
+//! channel: the machine that monitors it forwards its failures.
 
 use crate::health::goals::{key, subject};
 use crate::health::kind::Kind;
@@ -25,7 +25,7 @@ impl Health {
         Alarm { event: goal.event(self.time), repository, cadence }
     }
 
-    /// For the failed run of `record`, in case that has not reported itself.
+    /// The alarm for the failed run in `record`, in case the run did not send one itself.
     pub(super) fn alarm_of_run(&self, record: &Record, problem: &Problem, cadence: Cadence) -> Option<Alarm> {
         let (Record { kind, name, .. }, outcome) = (record, record.last.as_ref()?.outcome);
         let job = self.jobs.iter().find(|job| problem.kind.is_of_job() && job.title() == *name);
@@ -46,8 +46,8 @@ impl Health {
         Some(Alarm { event, repository: Some(job.repository.clone()), cadence: Cadence::Always })
     }
 
-    /// For a problem that is no outcome of a run. Those with messages cannot be sent, and whoever has interrupted a
-    /// restore knows it.
+    /// The alarm for a problem that is not the outcome of a run. There is none for notification failures, which could
+    /// not be sent, or for an interrupted restore, which the operator already knows about.
     pub(super) fn alarm_of_state(&self, problem: &Problem, knowledge: &Knowledge) -> Option<Alarm> {
         let job = self.jobs.iter().find(|job| problem.kind.is_of_job() && job.title() == problem.about);
         let (host, name) =
@@ -93,7 +93,7 @@ impl Health {
         })
     }
 
-    /// Adds what a run has reported: to the problem that it belongs to, or as one of its own.
+    /// Attaches a failure that a run reported to the matching problem, or adds it as a new problem.
     pub(super) fn add_reported(&self, reported: &Reported, problems: &mut Vec<Problem>) {
         let Reported { event, about, repository, command } = reported.clone();
         if event.kind == SCHEDULE {
@@ -112,11 +112,11 @@ impl Health {
         };
         let alarm = Alarm { event: event.clone(), repository, cadence: Cadence::Once };
         if let Some(problem) = problems.iter_mut().find(|one| is_it(one)) {
-            // The run's own words replace those made from its record.
+            // The run's own event replaces the one generated from its record.
             problem.alarms.retain(|one| one.cadence != Cadence::Once || one.event.began.is_some());
             return problem.alarms.push(alarm);
         }
-        // Replicas catch up in any run, and a new backup makes the data young again.
+        // Replicas catch up in any run, and a newer backup resolves a drill's finding that the data was too old.
         if is_lag && event.kind != "copy"
             || is_late_drill && job.is_some_and(|job| job.backed_up > Some(event.time))
         {
@@ -128,7 +128,8 @@ impl Health {
         problems.push(Problem { alarms: vec![alarm], occasion: Some(event.id.to_string()), ..problem });
     }
 
-    /// The event that ends `alarm`, whose problem is gone. It must not say that a backup was made if the job only rests.
+    /// The event that resolves `alarm`, whose problem is gone. It must not claim that a backup succeeded if the job was
+    /// only muted.
     pub fn end_of(&self, alarm: &Event) -> Event {
         let is_it = |host: &str, job: &str| key("backup", host, job) == alarm.key;
         let (host, name) = (&alarm.host, alarm.job.as_deref().unwrap_or("its data"));
@@ -150,7 +151,8 @@ impl Health {
 }
 
 impl Reported {
-    /// The problem of a task that cannot start. No run would end that of a task that is not configured.
+    /// The problem of a task that cannot start. If the task is not configured, no run can resolve the problem, so it
+    /// can be acknowledged.
     fn task_problem(&self) -> Problem {
         let Self { event, about, repository, .. } = self.clone();
         let text = format!("{about}: {}", event.text.lines().next().unwrap_or_default());
@@ -163,7 +165,7 @@ impl Reported {
 }
 
 impl Problem {
-    /// Its cause, its command and its end.
+    /// The alarm text: the cause, the command to run, and what resolves the problem.
     fn message(&self) -> String {
         let end =
             self.acknowledgement().map_or_else(|| self.ends.into(), |command| format!("you run: {command}"));

@@ -1,7 +1,7 @@
-//! When this machine has come back from being off or suspended. What it has missed meanwhile gets time to run.
+//! Detects boots and resumes from suspend, and gives runs that were missed meanwhile a grace period.
 //!
-//! Backups and scheduled runs note the kernel's clocks, and the next one compares them. The wall clock is no evidence: a
-//! gap in it looks the same if the scheduler has stopped.
+//! Each backup or scheduled run records the kernel's uptime clocks, and the next run compares them. The wall clock
+//! cannot be used: a stopped scheduler leaves the same gap.
 
 use std::path::Path;
 
@@ -15,13 +15,13 @@ const FILE: &str = "awake.json";
 const FILE_MAX_BYTES: u64 = 64 << 10;
 /// Time for a timer's random delay, and for two retries while the network comes up.
 const GRACE_SECONDS: i64 = 3600;
-/// A backup that is running gets this long.
+/// The grace period while a backup is running.
 const RUNNING_SECONDS: i64 = 6 * 3600;
-/// A machine that has been awake for longer has had its time. Hourly runs can lie 80 minutes apart.
+/// A machine that has been up for longer gets no grace period. Hourly runs can be 80 minutes apart.
 const LATE_SECONDS: i64 = 110 * 60;
-/// A machine that was switched off again too soon gets one more grace within this time.
+/// A machine that was switched off again too soon gets one more grace period within this time.
 const SECOND_CHANCE_SECONDS: i64 = 20 * 3600;
-/// Less than this is an inexact reading, not a suspension.
+/// A smaller difference is measurement error, not a suspend.
 pub const ASLEEP_MIN_SECONDS: i64 = 10;
 const RETURNS_MAX: usize = 3;
 
@@ -35,9 +35,9 @@ struct Clocks {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Awake {
     clocks: Option<Clocks>,
-    /// When the last return was noticed.
+    /// When the last boot or resume was detected.
     returned: Option<Timestamp>,
-    /// When the last graces began, in Unix seconds, the newest first.
+    /// When the last grace periods began, in Unix seconds, the newest first.
     graces: Vec<i64>,
 }
 
@@ -49,10 +49,10 @@ impl Awake {
         own
     }
 
-    /// Like [`Awake::read`], and keeps the result.
+    /// Like [`Awake::read`], and saves the result.
     pub fn note(state: &Path, now: Timestamp) -> Self {
         let own = Self::read(state, now);
-        // A grace that cannot be recorded would never end.
+        // A grace period that cannot be recorded would never end.
         write_json(&state.join(FILE), &own).map(|()| own).unwrap_or_default()
     }
 
@@ -79,7 +79,7 @@ impl Awake {
         self.returned > Some(time)
     }
 
-    /// Whether something that was `due` then, in Unix seconds, needs no alarm yet.
+    /// Whether a task that was due at `due` (Unix seconds) is still within a grace period.
     pub fn excuses(&self, due: i64, is_running: bool, now: Timestamp) -> bool {
         let length = if is_running { RUNNING_SECONDS } else { GRACE_SECONDS };
         match self.graces.iter().filter(|began| *began + length > due).collect::<Vec<_>>()[..] {

@@ -1,7 +1,7 @@
-//! Judges whether a backup has found contents destroyed, as by ransomware or a wrong `rm`. Change alone is no harm.
+//! Detects mass changes that destroy data, such as ransomware or an accidental `rm`. Ordinary changes are not reported.
 //!
-//! The backup is kept and marked. Only a person can say whether the loss was meant, so it stays a problem, and the last
-//! snapshot before it stays, until somebody acknowledges it.
+//! The snapshot is kept and flagged. Only a person can tell whether the loss was intended, so the problem stays open,
+//! and the last snapshot before it is retained, until somebody acknowledges it.
 
 mod area;
 mod compare;
@@ -20,16 +20,17 @@ use crate::health::record::{Figures, Record};
 
 /// With fewer new bytes, headers and padding say more about the stored size than the contents do.
 const COMPRESSED_MIN_BYTES: u64 = 512 << 10;
-/// Contents that were stored in at most the first percentage of their length look encrypted if they take the second.
+/// Data looks encrypted if it used to compress to at most the first percentage and now needs at least the second.
 const STORED_PERCENT: (u64, u64) = (70, 95);
-/// People encrypt a few files themselves. So many in one backup are an alarm, and twice as many in recent ones.
+/// People encrypt a few files themselves. An alarm needs this many in one backup, or twice as many across recent
+/// backups.
 const ENCRYPTED_MIN: u64 = 10;
-/// So many deleted files need not be half of an area.
+/// From this many deleted files on, a quarter of an area is enough for an alarm, instead of half.
 const DELETED_MANY: u64 = 200;
 /// From this size on, a few files matter too.
 const LARGE_BYTES: u64 = 1 << 20;
 
-/// How much a backup has found changed, for the monitors. `before` has the job's earlier backups.
+/// The change metrics of a backup, for monitoring. `before` has the job's earlier backups.
 pub fn measure(before: Option<&Record>, counts: &Statistics) -> Figures {
     let changed = counts.files_new + counts.files_changed;
     let bytes_before = before.and_then(|before| before.done.as_ref()?.figures.source_bytes);
@@ -50,11 +51,11 @@ pub fn measure(before: Option<&Record>, counts: &Statistics) -> Figures {
     }
 }
 
-/// The sign of a loss, with a sentence that gives the figures.
+/// The kind of suspected loss, and a description with the numbers.
 type Loss = (Suspicion, String);
 
-/// The loss among the files of `snapshot`, if any, and how many have turned into noise. `earlier` have done so in recent
-/// backups without an alarm, and `spoiled` with one.
+/// The loss among the files of `snapshot`, if any, and how many were replaced by high-entropy data. The pair counts
+/// such files in recent backups: those that raised no alarm, and those that did.
 fn of_files(
     snapshot: &Snapshot,
     mut comparison: Comparison<'_>,
@@ -116,7 +117,8 @@ fn overwritten(area: &Area) -> Option<String> {
         .then(|| format!("{} emptied or made unreadable", format::counted(files, "file was", "files were")))
 }
 
-/// Areas with fewer files than `files_min` often halve. Deleting what an intruder has `spoiled` is no further loss.
+/// Areas with fewer than `files_min` files often shrink by half in normal use. Deleting files that were already
+/// reported as encrypted is not a new loss.
 fn deleted(area: &Area, files_min: u64, spoiled: u64) -> Option<String> {
     let Area { before, deleted, added, .. } = area;
     let (files, bytes) = (
@@ -133,7 +135,8 @@ fn deleted(area: &Area, files_min: u64, spoiled: u64) -> Option<String> {
     })
 }
 
-/// The loss inside disks, streams and other files whose ends say nothing: a quarter of the job has stopped compressing.
+/// Detects a loss inside disk images, streams and other files that cannot be classified from their first and last
+/// bytes: a quarter of the job's data has become incompressible.
 fn of_opaque(before: &Record, counts: &Statistics, understood_bytes: u64) -> Option<Loss> {
     let now = measure(Some(before), counts);
     let mut percents: Vec<u64> =

@@ -1,4 +1,5 @@
-//! The daily digest: one message about all hosts. It is sent when all is well too, so its absence is news.
+//! The daily digest: one message about all hosts. It is sent even if there are no problems, so a missing digest
+//! indicates a failure.
 
 use engine::text::format;
 
@@ -13,7 +14,7 @@ use crate::notify::event::{Event, Outcome};
 /// The digest lists at most this many problems.
 const LISTED_MAX: usize = 50;
 
-/// The digest as an event. `open` has the alarms that are not over.
+/// The digest as an event. `open` has the unresolved alarms.
 pub fn digest(health: &Health, open: &[Entry]) -> Event {
     let hosts = hosts(health);
     let subjects = Subjects::of(health);

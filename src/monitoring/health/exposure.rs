@@ -1,7 +1,7 @@
-//! What a thief of this machine could do to a repository.
+//! What an attacker who controls this machine could do to a repository.
 //!
-//! The role of the key that is kept here decides what can be read. Deleting takes no key at all, so only the
-//! store can prevent it. `status` works without the repository, so backups note both in the state directory.
+//! The role of the key that is kept here decides what can be read. Deleting takes no key at all, so only the store can
+//! prevent it. `status` works without the repository, so backups record both in the state directory.
 
 use std::path::Path;
 use std::time::Duration;
@@ -19,9 +19,9 @@ const FILE_MAX_BYTES: u64 = 1 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Guard {
-    /// It obeys, like a directory.
+    /// The store deletes them, as a local directory does.
     Nothing,
-    /// That depends on a bucket's policy, which `setup` has not tried.
+    /// It depends on a bucket policy that `setup` has not tested.
     Unknown,
     /// It refuses, but lets objects be replaced, and keeps no versions.
     Overwrites,
@@ -85,7 +85,7 @@ impl Exposure {
         Self { repository: repository.to_owned(), role, guard, text }
     }
 
-    /// What has been noted, for each repository.
+    /// The recorded exposure of each repository.
     pub fn list(state: &Path) -> Vec<Self> {
         read_json(&state.join(FILE), FILE_MAX_BYTES).unwrap_or_default()
     }

@@ -54,12 +54,12 @@ impl Goal {
     }
 }
 
-/// What is backed up under the name `job`, for a sentence.
+/// The name of `job` for use in a message.
 pub fn subject(job: &str) -> &str {
     if job == NO_JOB { "its data" } else { job }
 }
 
-/// The command that backs up a job of another host, there.
+/// The command to run on another host to back up its job.
 pub fn remote_command(job: &JobHealth) -> String {
     let command = match job.backed_up {
         _ if job.job != NO_JOB => backup_command(&job.job),

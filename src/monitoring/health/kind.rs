@@ -1,7 +1,7 @@
 //! The kinds of problems: the one list that `status` and all monitors share.
 //!
-//! Monitors report each problem of `status`, whatever its kind. A line here gives a kind its word in JSON and
-//! metrics, and an alert of its own in Prometheus.
+//! Monitors report each problem of `status`, whatever its kind. A line here defines a kind's label in JSON and metrics,
+//! and an alert of its own in Prometheus.
 
 use serde::{Serialize, Serializer};
 
@@ -15,7 +15,7 @@ macro_rules! kinds {
         impl Kind {
             pub const ALL: &'static [Kind] = &[$(Kind::$kind,)*];
 
-            /// Its word in JSON and metrics, the name of its alert, and what it means.
+            /// The kind's label in JSON and metrics, the name of its alert, and what it means.
             pub fn names(self) -> (&'static str, &'static str, &'static str) {
                 match self {
                     $(Kind::$kind => ($word, stringify!($kind), $says),)*
@@ -79,7 +79,7 @@ impl Kind {
         }
     }
 
-    /// What ends such a problem, in words that follow "until".
+    /// What resolves such a problem, as a clause that follows "until".
     pub fn ends(self) -> &'static str {
         match self {
             Kind::BackupOverdue | Kind::BackupFailed => "a backup succeeds",
@@ -105,7 +105,7 @@ impl Kind {
         self.names().0
     }
 
-    /// Whether such a problem is about a job, if one has its name.
+    /// Whether the subject of such a problem may be a job.
     pub fn is_of_job(self) -> bool {
         let of_backups = [Kind::BackupOverdue, Kind::BackupFailed, Kind::MassChange, Kind::LogArchive];
         let of_drills = [Kind::DrillOverdue, Kind::DrillFailed, Kind::RecoverySlow];

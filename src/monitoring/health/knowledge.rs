@@ -25,13 +25,13 @@ use crate::health::wear::WearNote;
 const GROWTH_DAYS: i64 = 30;
 /// A view of other hosts may get as old as their strictest RPO, within these bounds. It is refreshed hourly.
 const VIEW_LIMIT_SECONDS: (u64, u64) = (3 * 3600, 24 * 3600);
-/// The kind of the record that says since when this machine has looked after the hosts of a repository.
+/// The kind of the record that says since when this machine has monitored the hosts of a repository.
 pub const FLEET: &str = "fleet";
 
 /// A task that this machine has to do regularly, apart from the objectives of its jobs.
 #[derive(Clone, Debug)]
 pub struct Expectation {
-    /// As in records.
+    /// The task kind, as in run records.
     pub kind: String,
     pub name: String,
     pub every: Duration,
@@ -54,7 +54,7 @@ pub struct Knowledge {
     pub jobs: Vec<JobFacts>,
     /// Default objectives, for jobs configured only on other hosts.
     pub general: Objectives,
-    /// What this machine does for other hosts.
+    /// This machine's policies for other hosts.
     pub policies: Vec<Policy>,
     /// The repositories that `watch` queries.
     pub watched: Vec<String>,
@@ -70,17 +70,19 @@ pub struct Knowledge {
     /// Problems found elsewhere, such as unfinished runs.
     pub others: Vec<Problem>,
     pub reported: Vec<Reported>,
-    /// By job.
+    /// Unacknowledged data losses, by job.
     pub losses: BTreeMap<String, OpenLoss>,
     pub acknowledged: Acknowledged,
     pub awake: Awake,
     /// True while a backup of a job is running.
     pub is_backing_up: bool,
-    /// The repositories whose disks are away. Only `watch` looks, because a dead mount would hold `status` up.
+    /// The repositories whose disks are not mounted. Only `watch` checks this, because a hung mount would block
+    /// `status`.
     pub unmounted: Vec<String>,
-    /// The addresses that have had several disks.
+    /// The repository locations with rotating disks.
     pub turns: Vec<Turns>,
-    /// The repositories that are in buckets alone. Unlike a disk, those cannot merely be away when they are found empty.
+    /// The repositories that are stored only in buckets. An empty bucket means data loss, whereas an empty directory
+    /// may be an unmounted disk.
     pub in_buckets: Vec<String>,
 }
 
@@ -153,18 +155,18 @@ impl Knowledge {
         }
     }
 
-    /// The roster of the repository that `seen` describes, this machine included.
+    /// The expected jobs of all hosts in a repository, including this machine.
     pub fn roster(&self, seen: &Seen) -> Vec<Entry> {
         let namesakes = self.jobs.iter().map(|job| (job.name.as_str(), &job.objectives)).collect();
         Rules { policies: &self.policies, namesakes, general: &self.general }.roster(seen, self.now)
     }
 
-    /// Whether this machine's own records tell about `entry`.
+    /// Whether this machine's own records cover `entry`.
     pub fn is_own(&self, entry: &Entry) -> bool {
         entry.host == self.host || self.jobs.iter().any(|job| job.name == entry.job && job.host == entry.host)
     }
 
-    /// Since when this machine has looked after the hosts of `repository`.
+    /// Since when this machine has monitored the hosts of `repository`.
     fn fleet_since(&self, repository: &str) -> Timestamp {
         self.record(FLEET, repository).map_or(self.now, |record| record.known_since)
     }
@@ -213,7 +215,8 @@ impl Knowledge {
                     continue;
                 };
                 if is_own {
-                    // Of its own jobs and keys, this machine knows better.
+                    // For this machine's own jobs and keys, local state takes precedence; only a pause or retirement
+                    // applies.
                     let is_decided = matches!(rest.state, State::Paused | State::Retired);
                     let Some(job) = jobs.iter_mut().find(is_it).filter(|_| is_decided) else { continue };
                     (job.objectives.rpo, job.objectives.drill_every, job.last_attempt) = (None, None, None);
@@ -225,7 +228,7 @@ impl Knowledge {
         (jobs, resting)
     }
 
-    /// How old the view of `repository` may get; `None` if no other host is judged by it.
+    /// How old the view of `repository` may get; `None` if no other host's health depends on it.
     fn view_limit_seconds(&self, repository: &RepositoryHealth, jobs: &[JobHealth]) -> Option<u64> {
         let name = &repository.repository;
         let others = jobs.iter().filter(|job| job.is_remote && job.repository == *name);
@@ -235,7 +238,7 @@ impl Knowledge {
         Some(limit.clamp(VIEW_LIMIT_SECONDS.0, VIEW_LIMIT_SECONDS.1))
     }
 
-    /// The goals of a machine that looks after the hosts of `repository`, with or without jobs of its own.
+    /// The goals of a machine that monitors the hosts of `repository`, with or without jobs of its own.
     fn fleet_goals(&self, repository: &RepositoryHealth) -> Vec<Goal> {
         let known_since = self.fleet_since(&repository.repository);
         let of_policy = |policy: &Policy| {

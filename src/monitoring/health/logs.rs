@@ -1,8 +1,8 @@
-//! The archived log of databases: how far recoveries reach, its gaps, and how far the server is behind.
+//! The status of archived WAL: the recovery window, its gaps, and the archiving lag.
 //!
-//! Window and gaps are noted whenever this machine has the repository open: after a backup, and when it is
-//! queried. The lag needs no repository, and must be known when that is away: it is read from the server's
-//! own directory.
+//! The window and gaps are recorded whenever this machine has the repository open: after a backup, and when it is
+//! queried. The lag needs no repository, and must be known even if the repository is unreachable: it is read from the
+//! server's own directory.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -69,13 +69,13 @@ impl Note {
         remove_if_present(&self.file(state))
     }
 
-    /// What was noted, with the lag at `now`.
+    /// The recorded status, with the lag at `now`.
     pub fn at(mut self, now: Timestamp) -> LogHealth {
         let dir = self.directory.map(|directory| directory.join("pg_wal"));
         let Some((names, dir)) = dir.and_then(|dir| Some((waiting(&dir).ok()?, dir))) else {
             return self.health;
         };
-        // The repository takes ten minutes to tell such a gap from segments that are on their way.
+        // From the repository alone, it takes ten minutes to distinguish such a gap from segments still in transit.
         if self.health.gaps.is_empty() {
             self.health.gaps.extend(self.bases.first().and_then(|base| dropped_after(&dir, base)));
         }
@@ -97,7 +97,7 @@ impl LogHealth {
         (&self.repository, &self.host, &self.job) == (&job.repository, &job.host, &job.job)
     }
 
-    /// The goal that the present can be recovered, as seen from the machine `here`.
+    /// The goal that recovery to the present is possible, as seen from the machine `here`.
     pub fn goal(&self, job: &JobHealth, here: &str) -> Goal {
         let limit = job.objectives.log_lag.unwrap_or(LAG_DEFAULT).as_secs();
         let (name, lag) = (&self.name, self.lag_seconds.unwrap_or(0));
@@ -127,7 +127,8 @@ impl LogHealth {
         }
     }
 
-    /// Two timelines in use; or a gap that a newer base backup leads past, which leaves the window with time.
+    /// Reports two timelines in use, or a gap before a newer base backup. Such a gap eventually drops out of the
+    /// recovery window.
     pub fn problem(&self, job: &JobHealth) -> Option<Problem> {
         let (name, own) = (&self.name, self.timeline);
         let text = match (self.rival_timeline, self.gaps.first().filter(|_| !self.is_broken)) {
@@ -186,11 +187,11 @@ pub fn new_note(title: &str, (host, job): (&str, &str), name: &str) -> Note {
     Note { health: LogHealth { job, name, host, repository, ..LogHealth::default() }, ..Note::default() }
 }
 
-/// Looks at the log that the bases of `note` belong to, and saves what is found.
+/// Inspects the WAL that belongs to the record's base backups, and saves the result.
 pub fn look(mut note: Note, repository: &Repository, state: &Path) -> Result<(), LogError> {
     let (Some(newest), now) = (note.bases.last().copied(), SystemClock.now()) else { return Ok(()) };
     note.bases.retain(|base| base.system == newest.system);
-    // Read before the listing: whatever the server counts as archived must be there, and at once.
+    // Read before the listing: every segment that the server counts as archived must then already be in the repository.
     let archived = Log::marks(note.directory.as_deref(), &newest);
     let log = Log::load(repository, newest.system)?.judged(repository)?.with_lines_of(&note.bases);
     let log = log.with_marks(archived.clone());
@@ -218,7 +219,7 @@ pub fn look(mut note: Note, repository: &Repository, state: &Path) -> Result<(),
     Ok(note.save(state)?)
 }
 
-/// Notes the base backups among the `attachments` of a backup that `host` has just made for `job`.
+/// Records the base backups among the `attachments` of a backup that `host` has just made for `job`.
 pub fn after_backup(
     state: &Path,
     (repository, title): (&Repository, &str),

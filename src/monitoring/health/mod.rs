@@ -1,18 +1,19 @@
 //! Evaluates and reports the health of all backups.
 //!
-//! - `record`: runs with their times and results; `seen`: the repository's last answer
-//! - `roster`: who owes what, derived from that answer
-//! - `logs`: window, gaps and lag of the archived log of databases
-//! - `exposure`: what a thief of this machine could do
-//! - `knowledge`: both together; `objectives`: the limits from the configuration
-//! - `goals`, `problems`: the comparison of both, with a command for each problem; `picture`: its result
+//! - `record`: runs with their times and results; `seen`: the cached result of the last repository query
+//! - `roster`: the expected backups of each host, derived from that result
+//! - `logs`: recovery window, gaps and lag of archived WAL
+//! - `exposure`: what an attacker who controls this machine could do
+//! - `knowledge`: all of these combined; `objectives`: the limits from the configuration
+//! - `goals`, `problems`: the comparison with the objectives, with a command for each problem; `picture`: the resulting
+//!   health report
 //! - `screen`, `page`, `monitor`: output for a terminal, a browser and monitors. They evaluate nothing
 //!   themselves.
 //! - `kind`: the list of all kinds of problems; `overview`: the problems by host; `digest`: the same as a message
-//! - `change`: finds destroyed contents; `awake`: boots and wakes; `reported`: the troubles of runs
-//! - `alarms`: each problem's events for the channels; `acknowledged`: the problems that a person has closed
+//! - `change`: detects mass changes; `awake`: boots and resumes; `reported`: failures that runs reported
+//! - `alarms`: each problem's events for the channels; `acknowledged`: the problems that a person has acknowledged
 //!
-//! Left out: reading the configuration and asking the repository (`oversight::health`).
+//! Left out: reading the configuration and querying the repository (`oversight::health`).
 
 pub mod acknowledged;
 pub mod alarms;

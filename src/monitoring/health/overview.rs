@@ -18,7 +18,7 @@ pub struct Host<'a> {
     pub jobs: Vec<&'a JobHealth>,
     /// The critical ones first.
     pub problems: Vec<&'a Problem>,
-    /// True if what is known of it comes from a view that is out of date.
+    /// True if the host's data comes from a stale repository view.
     pub is_unknown: bool,
 }
 
@@ -33,7 +33,7 @@ impl Host<'_> {
     }
 }
 
-/// Tells whom problems are about.
+/// Maps problems to their jobs and hosts.
 pub struct Subjects<'a> {
     here: &'a str,
     jobs: BTreeMap<String, &'a JobHealth>,
@@ -48,12 +48,12 @@ impl<'a> Subjects<'a> {
         self.jobs.get(&problem.about).copied().filter(|_| problem.kind.is_of_job())
     }
 
-    /// The host of its job. Problems of repositories belong to this machine, which looks after them.
+    /// The host of the problem's job. Repository problems belong to this machine, which monitors them.
     pub fn host(&self, problem: &'a Problem) -> &'a str {
         problem.host.as_deref().or(self.job(problem).map(|job| job.host.as_str())).unwrap_or(self.here)
     }
 
-    /// What it is about, with its host.
+    /// The problem's subject, prefixed with its host.
     pub fn title(&self, problem: &'a Problem) -> String {
         let about = &problem.about;
         if problem.host.is_some() { about.clone() } else { format!("{}/{about}", self.host(problem)) }

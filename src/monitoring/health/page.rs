@@ -11,7 +11,7 @@ use crate::health::overview::{Host, Subjects, hosts, names, verdict};
 use crate::health::picture::{Health, JobHealth, Problem, Resting, span, title};
 use crate::health::screen::{cells_of, kept, knowledge};
 
-/// Problems beyond this many are folded away on a screen, so that the hosts stay in sight.
+/// Problems beyond this many are collapsed on screen, so that the hosts stay visible.
 const UNFOLDED_MAX: usize = 6;
 
 pub fn page(health: &Health) -> String {
@@ -181,7 +181,7 @@ fn cards(health: &Health, hosts: &[Host<'_>]) -> Vec<Card> {
         Card { tone: host.tone(), title: host.name.to_owned(), state: state.into(), gauges }
     };
     let mut cards: Vec<Card> = hosts.iter().map(card).collect();
-    // Hosts that are well stay in the order of their names, where people look for them.
+    // Healthy hosts stay sorted by name, where people look for them.
     let lateness = |card: &Card| card.gauges.first().filter(|_| card.tone == Tone::Bad).map_or(0.0, share);
     cards.sort_by(|one, other| lateness(other).total_cmp(&lateness(one)));
     cards

@@ -40,7 +40,7 @@ pub struct Goal {
     /// For a job of another host: that host, and the job's title.
     #[serde(skip)]
     pub other: Option<(String, String)>,
-    /// True if it is overdue, but this machine has only just come back.
+    /// True if it is overdue, but this machine has only just booted or resumed.
     #[serde(skip)]
     pub is_excused: bool,
 }
@@ -72,7 +72,7 @@ pub struct JobHealth {
     pub last_drill: Option<Attempt>,
     /// When the last successful drill began.
     pub drilled: Option<Timestamp>,
-    /// When the last drill began in which the machine came up from its backup.
+    /// When the last successful boot drill began.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub booted: Option<Timestamp>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -116,14 +116,14 @@ pub struct RepositoryHealth {
     pub repository: String,
     /// When the repository was last queried.
     pub asked: Option<Timestamp>,
-    /// How old that answer may get, if other hosts are judged by it.
+    /// The maximum age of that query's result, if the health of other hosts depends on it.
     pub view_limit_seconds: Option<u64>,
     pub last_check: Option<Attempt>,
     pub checked: Option<Timestamp>,
     /// Every pack has been read at least once since this time.
     pub all_read_since: Option<Timestamp>,
     pub damaged_objects: Option<u64>,
-    /// Objects that need mending, or have lately.
+    /// Objects that need repair, or needed it recently.
     pub mended_objects: u64,
     pub snapshots: Option<u64>,
     pub stored_bytes: Option<u64>,
@@ -143,7 +143,7 @@ impl RepositoryHealth {
     }
 }
 
-/// One of the disks that take turns at an address.
+/// One of the rotating disks at a repository location.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct DiskHealth {
     pub name: String,
@@ -156,7 +156,7 @@ pub struct DiskHealth {
     /// True for the disk to connect next.
     pub is_due: bool,
     pub is_damaged: bool,
-    /// True if keys were added while it was away, such as that of a new kit.
+    /// True if keys were added while it was disconnected, such as that of a new kit.
     pub has_old_keys: bool,
 }
 
@@ -173,7 +173,7 @@ impl DiskHealth {
     }
 }
 
-/// The archived log of one database.
+/// The archived WAL of one database.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct LogHealth {
     pub job: String,
@@ -181,20 +181,20 @@ pub struct LogHealth {
     pub name: String,
     pub host: String,
     pub repository: String,
-    /// When the repository was looked at for the following.
+    /// When the repository was queried for the following fields.
     pub asked: Timestamp,
     pub timeline: u32,
     pub from: Option<Timestamp>,
     pub until: Option<Timestamp>,
     /// The first missing segment of each gap.
     pub gaps: Vec<String>,
-    /// True if a gap lies after the newest base backup, so that the present cannot be recovered.
+    /// True if a gap lies after the newest base backup, so that recovery to the present is impossible.
     pub is_broken: bool,
-    /// What is wrong at the first such gap, in words that follow "the WAL".
+    /// What is wrong at the first such gap, as a phrase that follows "the WAL".
     pub flaw: Option<String>,
     /// Another timeline that may be the one in use, so that a recovery to `latest` has to ask.
     pub rival_timeline: Option<u32>,
-    /// Why a store of the job does not get the log; `None` unless the server is on this machine.
+    /// Why a store of the job does not receive the WAL; `None` unless the server is on this machine.
     pub archiver_fault: Option<String>,
     /// The finished segments that the server has yet to archive, and the age of the oldest; `None` unless the
     /// server is on this machine.
@@ -218,23 +218,23 @@ pub struct Problem {
     pub is_critical: bool,
     /// The other host that it is about; `None` for this machine and its repositories.
     pub host: Option<String>,
-    /// It stays open until this.
+    /// What resolves the problem, as a clause that follows "until".
     pub ends: &'static str,
-    /// Set if a person may close it: what tells it from the next of its kind.
+    /// Set if the problem can be acknowledged: a key that distinguishes this occurrence from later ones.
     #[serde(skip)]
     pub occasion: Option<String>,
     #[serde(skip)]
     pub alarms: Vec<Alarm>,
 }
 
-/// When channels are told of a problem.
+/// When channels are notified of a problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cadence {
     /// Not yet, because the problem is expected to pass. An alarm that was raised earlier stays open.
     Waiting,
-    /// Once, and as a reminder.
+    /// Once, and again as a reminder.
     Once,
-    /// At each look, which channels with `every` rely on.
+    /// At every evaluation; channels that receive all events rely on this.
     Always,
 }
 
@@ -271,12 +271,12 @@ impl Problem {
         Self { kind, ends: kind.ends(), ..self }
     }
 
-    /// Lets a person close it, for as long as its text stays the same.
+    /// Allows the problem to be acknowledged. The acknowledgement holds as long as its text stays the same.
     pub fn for_a_person(self) -> Self {
         Self { occasion: Some(self.text.clone()), ..self }
     }
 
-    /// The command that closes it, if a person may.
+    /// The command that acknowledges the problem, if that is allowed.
     pub fn acknowledgement(&self) -> Option<String> {
         self.occasion.as_ref().map(|_| format!("lifeboat notify ack {}", shell(&self.about)))
     }
@@ -297,16 +297,16 @@ pub struct Health {
     pub resting: Vec<Resting>,
     pub repositories: Vec<RepositoryHealth>,
     pub disks: Vec<DiskHealth>,
-    /// What a thief of this machine could do to each repository.
+    /// What an attacker who controls this machine could do to each repository.
     pub exposures: Vec<Exposure>,
-    /// The archived log of each database of `jobs` that has one.
+    /// The archived WAL of each database of `jobs` that has one.
     pub logs: Vec<LogHealth>,
     /// Goals that belong to no job.
     #[serde(skip)]
     pub expected: Vec<Goal>,
     pub problems: Vec<Problem>,
     pub undelivered: u64,
-    /// What `status` could not look at, so that a problem there would not be listed.
+    /// What `status` could not check, so that a problem there would not be listed.
     pub not_checked: Vec<CheckRecord>,
 }
 

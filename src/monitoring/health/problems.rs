@@ -100,7 +100,7 @@ impl Health {
         self.complete(problems, knowledge)
     }
 
-    /// Adds the remaining alarms and what runs have reported, and takes away what people have closed.
+    /// Adds the remaining alarms and the failures that runs reported, and removes acknowledged problems.
     fn complete(&self, mut problems: Vec<Problem>, knowledge: &Knowledge) -> Vec<Problem> {
         for problem in problems.iter_mut().filter(|one| one.alarms.is_empty() && !one.is_critical) {
             problem.alarms.extend(self.alarm_of_state(problem, knowledge));
@@ -142,7 +142,8 @@ impl Health {
         Some(Problem { alarms: Vec::from_iter(self.alarm_of_other_host(job, &problem)), ..problem })
     }
 
-    /// Completes the `problem` with the last run of `record`. No schedule ends one whose job or repository is not known.
+    /// Adds the alarm for the last run of `record` to `problem`. If the job or repository is unknown, no scheduled run
+    /// can resolve the problem, so it is made acknowledgeable instead.
     fn with_alarm(&self, problem: Problem, record: &Record, knowledge: &Knowledge) -> Problem {
         if self.repository(&record.name).is_none() && self.jobs.iter().all(|job| job.title() != record.name) {
             let occasion = record.last.as_ref().map(|last| format!("{} {:?}", record.name, last.ended));
@@ -186,7 +187,7 @@ impl Health {
                 format!("lifeboat drill --boot {name}")
             }
             "drill" => format!("lifeboat drill {name}"),
-            // Until a drill of files alone passes, the failure is that of the drill.
+            // A failed boot drill is reported under `drill` until a file-only drill has passed.
             "boot"
                 if self
                     .jobs
@@ -196,7 +197,7 @@ impl Health {
                 format!("lifeboat drill --boot {name}")
             }
             "check" | "prune" => {
-                // A later check, such as the one that ends a repair, knows better what is left to do.
+                // A later check, such as the one that ends a repair, has the more current remedy.
                 let check = self.repository(&record.name).and_then(|one| one.last_check.as_ref());
                 let newest = check.filter(|check| check.ended > last.ended).unwrap_or(last);
                 match &newest.figures.remedy {

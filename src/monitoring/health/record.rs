@@ -1,9 +1,8 @@
 //! Records of runs: one small file for each kind of run and its subject, in the state directory.
 //!
-//! After every attempt, a command puts its figures in `Activity::figures`, then writes its record through
-//! `notifying::ended`. Read one record with `Records::load("drill", "home")`, or all with
-//! `Records::list`. The last success and its figures survive later failures. Daily summaries are kept for a
-//! year.
+//! After every attempt, a command puts its metrics in `Activity::figures`, then writes its record through
+//! `notifying::ended`. Read one record with `Records::load("drill", "home")`, or all with `Records::list`. The last
+//! success and its metrics survive later failures. Daily summaries are kept for a year.
 
 mod early;
 
@@ -48,7 +47,7 @@ pub struct Figures {
     pub source_files: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub changed_files: Option<u64>,
-    /// New bytes beyond the growth of the source: those that took the place of others.
+    /// New bytes beyond the growth of the source: bytes that replaced existing data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replaced_bytes: Option<u64>,
     /// The stored size of the new bytes, in percent of their length; unknown if they were few.
@@ -84,7 +83,7 @@ pub struct Figures {
     pub replicas: Option<Vec<Replica>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub damaged_objects: Option<u64>,
-    /// What leads out of the damage that the run found.
+    /// The next step to repair the damage that the run found.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remedy: Option<Step>,
     /// The subset of packs that a check read, as `(part, parts)`; `(1, 1)` means all packs.
@@ -164,7 +163,7 @@ pub struct Record {
     /// When the first run began, or when runs were first expected.
     pub known_since: Timestamp,
     pub last: Option<Attempt>,
-    /// The last run that succeeded, at least in part, with its figures.
+    /// The last run that succeeded, at least in part, with its metrics.
     pub done: Option<Attempt>,
     /// When the last run without any problem began.
     pub ok: Option<Timestamp>,
@@ -196,7 +195,8 @@ impl Record {
         whole.map(|done| done.began).or(self.whole_before)
     }
 
-    /// Whether the last run was only cut off, so that the next can finish its work. A run that keeps being killed will not.
+    /// Whether the last run was only interrupted, so that the next one can finish its work. False if runs keep being
+    /// killed.
     pub fn will_continue(&self, awake: &Awake) -> bool {
         let allowed = |last: &Attempt| if awake.has_returned_since(last.began) { 3 } else { 1 };
         self.last.as_ref().is_some_and(|last| last.figures.is_cut_off && self.failures <= allowed(last))

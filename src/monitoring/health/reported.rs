@@ -1,6 +1,7 @@
-//! The troubles that runs have reported, until a run of the same kind succeeds. One file for each.
+//! Failures that runs have reported, one file each, kept until a run of the same kind succeeds.
 //!
-//! A record has only the last run. These also cover what that cannot tell, such as damage that a quicker check passes over.
+//! A task's history has only its last run. These files also cover earlier findings, such as damage that a later,
+//! quicker check did not look for.
 
 use std::path::{Path, PathBuf};
 
@@ -23,7 +24,7 @@ pub struct Reported {
     pub command: String,
 }
 
-/// Those of one configuration.
+/// The reported failures of one configuration.
 pub struct Reports(PathBuf);
 
 impl Reports {

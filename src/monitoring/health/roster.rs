@@ -1,8 +1,7 @@
-//! The roster: who owes which backups to a repository, and by which objectives they are judged.
+//! The host list: which backups a repository expects from which hosts, and which objectives apply to them.
 //!
-//! It is derived, never stored: every host with a writer's key, a statement or a snapshot is on it. A job
-//! rests only for a reason that somebody has signed. `status`, `watch`, `host list`, drills and `forget` all
-//! ask here.
+//! It is derived, never stored: every host with a writer's key, a host report or a snapshot is on it. A job is muted
+//! only by a signed record. `status`, `watch`, `host list`, drills and `forget` all use this list.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -28,7 +27,7 @@ const LAST_BACKUP: Duration = Duration::from_secs(86_400);
 /// The name of the retention policy that a host applies to itself.
 const ITSELF: &str = "its host";
 
-/// What this machine does for some jobs of other hosts.
+/// The retention and objectives that this machine applies to some jobs of other hosts.
 #[derive(Clone, Debug, Default)]
 pub struct Policy {
     pub name: String,
@@ -42,8 +41,8 @@ pub struct Policy {
     pub is_fleet: bool,
 }
 
-/// The policies that cover a job, the one that decides first: a job's own, then those that name host and job,
-/// the host, the job, and neither.
+/// The policies that cover a job, in order of precedence: a job's own, then those that name host and job, the host, the
+/// job, and neither.
 pub fn covering<'a>(policies: &'a [Policy], repository: &str, host: &str, job: &str) -> Vec<&'a Policy> {
     let has = |names: &[String], name: &str| names.is_empty() || names.iter().any(|one| one == name);
     let covers = |one: &&Policy| one.repository == repository && has(&one.hosts, host) && has(&one.jobs, job);
@@ -58,7 +57,7 @@ pub enum State {
     Paused,
     Retired,
     KeyRemoved,
-    /// The host has said that the job is no longer in its configuration.
+    /// The host has reported that the job is no longer in its configuration.
     Dropped,
 }
 
@@ -98,12 +97,12 @@ pub struct Entry {
     pub series: Option<Series>,
     /// Since when a first backup has been expected.
     pub since: Timestamp,
-    /// The last backup, as the host or its snapshot tells it.
+    /// The last backup, according to the host report or the snapshot.
     pub attempt: Option<Attempt>,
 }
 
 impl Entry {
-    /// True if it owes a first backup, and the time for that has passed.
+    /// True if the job has no snapshot yet, and its first backup is overdue.
     pub fn has_never_begun(&self, now: Timestamp) -> bool {
         let is_late = self.objectives.rpo.is_some_and(|rpo| now > self.since.plus(rpo));
         self.series.is_none() && self.rest.is_none() && is_late
@@ -113,13 +112,13 @@ impl Entry {
 /// What this machine's configuration says about other hosts.
 pub struct Rules<'a> {
     pub policies: &'a [Policy],
-    /// The objectives of this machine's jobs. They stand in for those of a host that has stated none.
+    /// The objectives of this machine's jobs. They apply to jobs of the same name on hosts that have reported none.
     pub namesakes: BTreeMap<&'a str, &'a Objectives>,
     pub general: &'a Objectives,
 }
 
 impl Rules<'_> {
-    /// Every job in the repository that `seen` describes, by host and name.
+    /// Every job in the repository view, by host and name.
     pub fn roster(&self, seen: &Seen, now: Timestamp) -> Vec<Entry> {
         let mut hosts: BTreeMap<&str, (Option<&Member>, Vec<&Series>)> = BTreeMap::new();
         for series in seen.series.iter().chain(&seen.manual) {
@@ -191,7 +190,7 @@ impl Rules<'_> {
                 .or(stated(|duty| duty.scheduled_seconds))
                 .or(own.rpo),
             rto: stated(|duty| duty.rto_seconds).or(fleet.rto).or(own.rto),
-            // A writer cannot drill, so this is the duty of whoever has a policy for it.
+            // A writer cannot drill, so drills are left to the machine that has a policy for the job.
             drill_every: fleet.drill_every.or(general_drills).filter(|_| job != NO_JOB),
             ..Objectives::default()
         }
@@ -203,13 +202,13 @@ pub fn host_name(title: &str) -> &str {
     title.split_once('[').map_or(title, |(host, _)| host)
 }
 
-/// Whether a job without a snapshot is missed. One that is only run by hand, and never was, is not.
+/// Whether a job without a snapshot is expected to have one. One that is only run by hand, and never was, is not.
 fn is_owed(duty: &Duty, has_limit: bool) -> bool {
     let is_meant = duty.rpo_seconds.is_some() || duty.scheduled_seconds.is_some() || duty.trouble.is_some();
     (is_meant || has_limit) && duty.dropped.is_none()
 }
 
-/// Since when a job has been expected: since it was first stated, or else since its host got a key.
+/// Since when a job has been expected: since its host first reported it, or else since its host got a key.
 fn since(member: &Member, duty: Option<&Duty>, series: Option<&Series>) -> Timestamp {
     let stated = duty.and_then(|duty| duty.since.or(member.stated));
     series.map(|series| series.oldest).or(stated).or(member.key_since).unwrap_or_default()
@@ -241,7 +240,7 @@ fn rest(
         machine.is_none_or(is_its) && name.is_none_or(|name| name == job)
     };
     let marks = member.marks.iter().filter(|mark| is_about(mark.subject()));
-    // Of several machines with one name, none speaks for another.
+    // If several machines share a host name, one machine's report does not apply to the others.
     let is_alone = series.is_none_or(|series| series.host == member.host);
     let dropped = duty.and_then(|duty| duty.dropped).filter(|_| is_alone);
     let is_dropped = dropped.is_some_and(|dropped| last.is_none_or(|last| last < dropped));
@@ -250,7 +249,7 @@ fn rest(
     marked.or(state.map(|state| Rest { state, until: None, reason: None }))
 }
 
-/// The last run: the host's `trouble`, unless a snapshot has been made since.
+/// The last run: the failure that the host reported, unless a snapshot has been made since.
 fn attempt(
     host: &str,
     trouble: Option<&Trouble>,
@@ -275,7 +274,7 @@ fn attempt(
         status if status == ErrorKind::Objective.exit_status() => Outcome::Missed,
         _ => Outcome::Failed,
     };
-    // Another machine's clock may say anything.
+    // Another machine's clock cannot be trusted.
     let plausible = |time: Timestamp| time.min(asked).max(Timestamp::default());
     Some(Attempt {
         host: host.to_owned(),

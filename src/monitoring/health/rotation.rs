@@ -1,4 +1,4 @@
-//! What this machine has seen of the disks that take turns at one address, and what `status` makes of it.
+//! This machine's record of the rotating disks at one repository location, and their health for `status`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::health::kind::Kind;
 use crate::health::picture::{DiskHealth, Problem, ago, span};
 
-/// How the names of disks begin, unless they are those of a replica.
+/// The prefix of disk names, except for the disks of a replica.
 pub const STEM: &str = "disk";
 /// The name of the disk that has no label.
 pub const FIRST: &str = "disk-1";
@@ -35,7 +35,8 @@ pub struct Disk {
     pub published: Option<String>,
     pub checked: Option<Timestamp>,
     pub is_damaged: bool,
-    /// Of a replica: the objects that its last check left damaged. A check with another disk finds them sound.
+    /// For a replica: the objects that its last check left damaged. A check with another disk connected finds them
+    /// intact.
     pub suspects: BTreeSet<String>,
 }
 
@@ -45,14 +46,14 @@ pub struct Rotation {
     pub repository: Option<RepositoryId>,
     /// In the order in which they were last seen.
     pub disks: Vec<Disk>,
-    /// When the last of them took its place.
+    /// When the current disk was swapped in.
     pub since: Timestamp,
-    /// True once a disk has come back. Until then, a new one may only have replaced a broken one.
+    /// True once an earlier disk has been reconnected. Until then, a new one may only have replaced a broken one.
     pub has_turned: bool,
 }
 
 impl Rotation {
-    /// Notes that the disk `label` of `repository` is there `now`.
+    /// Records that the disk `label` of `repository` is connected at `now`.
     pub fn arrive(&mut self, repository: RepositoryId, label: DiskLabel, now: Timestamp) -> &mut Disk {
         if self.repository != Some(repository) {
             *self = Self { repository: Some(repository), ..Self::default() };
@@ -88,21 +89,21 @@ impl Rotation {
         self.in_use().filter(|disk| Some(*disk) != self.disks.last())
     }
 
-    /// The disk that has the newest backup, if that is away.
+    /// The disk that has the newest backup, if it is disconnected.
     pub fn newer(&self) -> Option<&Disk> {
         let here = self.disks.last()?;
         self.away().max_by_key(|disk| disk.backed_up).filter(|disk| disk.backed_up > here.backed_up)
     }
 
-    /// Whether the last backup of `HOST/JOB` has gone to another disk than the one that is here.
+    /// Whether the last backup of `HOST/JOB` has gone to a disk other than the connected one.
     pub fn has_moved(&self, job: &str) -> bool {
         self.disks
             .last()
             .is_some_and(|here| self.disks.iter().any(|disk| disk.newest.get(job) > here.newest.get(job)))
     }
 
-    /// When the newest backup of `HOST/JOB` began that can be had, where runs and queries say `known`. A query sees only the
-    /// connected disk, and a run may have gone to one that is lost.
+    /// The start time of the newest available backup of `HOST/JOB`; `known` is the time according to runs and queries.
+    /// A query sees only the connected disk, and a run may have gone to one that is lost.
     pub fn backed_up(&self, job: &str, known: Option<Timestamp>, now: Timestamp) -> Option<Timestamp> {
         let newest = |is_removed: bool| {
             let disks = self.disks.iter().filter(|disk| disk.is_removed == is_removed);
@@ -125,7 +126,7 @@ pub struct Turns {
     pub replica: Option<String>,
     /// True for a replica that is no mirror.
     pub is_required: bool,
-    /// The name under which `rotation` is noted.
+    /// The name under which `rotation` is stored.
     pub location: String,
     pub swap_within: Option<Duration>,
     pub rotation: Rotation,
@@ -159,7 +160,7 @@ impl Turns {
         rows
     }
 
-    /// Damage that the check of another disk would hide, unless it `is_told` anyway; or else a swap that is overdue.
+    /// Reports damage that checking another disk would hide, unless it is already reported; otherwise an overdue swap.
     pub fn problem(&self, is_told: bool, now: Timestamp) -> Option<Problem> {
         let Self { rotation, repository, .. } = self;
         let (text, command) = match rotation.in_use().find(|disk| disk.is_damaged && !is_told) {

@@ -59,7 +59,7 @@ pub fn screen(health: &Health, width: Option<usize>, style: Style) -> String {
     text
 }
 
-/// What is worth knowing about other hosts, and no alarm: pauses, and jobs that no retention policy covers.
+/// Informational notes about other hosts: pauses, and jobs that no retention policy covers.
 fn remarks(health: &Health, width: usize) -> String {
     let named = |mut names: Vec<String>| {
         let more = names.len().saturating_sub(NAMED_MAX);

@@ -31,7 +31,7 @@ pub struct Seen {
     pub snapshots: u64,
     /// Size of all packs.
     pub stored_bytes: u64,
-    /// When the packs were last listed for that.
+    /// When the packs were last listed to compute that size.
     #[serde(default)]
     pub sized: Timestamp,
     pub series: Vec<Series>,
@@ -44,7 +44,7 @@ pub struct Seen {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Source {
-    /// Copies that were made object by object have the same.
+    /// Object-by-object copies of a repository share this id.
     pub id: RepositoryId,
     /// Its address, or that of its first replica. A directory is absolute.
     pub url: String,
@@ -64,7 +64,7 @@ pub struct Series {
     /// When the oldest snapshot began.
     #[serde(default)]
     pub oldest: Timestamp,
-    /// The newest snapshot, whole or not.
+    /// The newest snapshot, complete or not.
     #[serde(default)]
     pub last: Option<Made>,
     /// The identity of the machine that made it.
@@ -81,7 +81,7 @@ pub struct Made {
 }
 
 impl Series {
-    /// `own` has its snapshots; `None` if it is empty.
+    /// Summarises the snapshots in `own`; `None` if there are none.
     fn of(host: String, job: &str, own: &[&Snapshot]) -> Option<Self> {
         let last = own.iter().max_by_key(|one| one.time)?;
         let is_whole = |one: &&&Snapshot| {
@@ -104,7 +104,7 @@ impl Series {
 /// The snapshots of one job under one host name, by the title of their machine.
 type Machines<'a> = BTreeMap<String, Vec<&'a Snapshot>>;
 
-/// Leaves out a machine that stopped before its namesake appeared: it was probably reinstalled.
+/// Leaves out a machine that stopped before another with the same name appeared: it was probably reinstalled.
 fn drop_replaced(machines: &mut Machines<'_>) {
     let newest = |own: &[&'_ Snapshot]| {
         let last = own.iter().max_by_key(|one| one.time)?;
@@ -154,7 +154,7 @@ impl Seen {
         seen
     }
 
-    /// The last answer of one repository.
+    /// The cached view of one repository.
     pub fn load(state: &Path, repository: &str) -> Option<Self> {
         let file = state.join("seen").join(fitting_name(&percent(repository), "json"));
         read_json(&file, FILE_MAX_BYTES)

@@ -1,4 +1,4 @@
-//! What this machine knows of the objects that have needed mending, for `status` and the monitors.
+//! This machine's record of the objects that have needed repair, for `status` and the monitors.
 
 use std::path::{Path, PathBuf};
 
@@ -19,9 +19,9 @@ const FILE_MAX_BYTES: u64 = 16 << 20;
 pub struct WearNote {
     /// The repository's title.
     pub repository: String,
-    /// Its address, with a directory as an absolute path. A title is only a spelling.
+    /// Its address, with a directory as an absolute path. The title does not identify a repository uniquely.
     pub place: String,
-    /// The name of the disk, where several take turns.
+    /// The name of the disk, if disks are rotated.
     #[serde(skip)]
     pub disk: Option<String>,
     pub wear: Wear,
@@ -34,7 +34,7 @@ impl WearNote {
         Self { repository, place, disk: None, wear }
     }
 
-    /// All notes. Damaged files are skipped.
+    /// All records. Damaged files are skipped.
     pub fn list(state: &Path) -> Vec<Self> {
         read_json_files(&state.join(FOLDER), FILE_MAX_BYTES)
     }

@@ -18,7 +18,7 @@ pub struct Lapse<'a> {
 }
 
 impl Lapse<'_> {
-    /// The subject for a run that has just failed. It speaks of a lapse only if the limit has passed.
+    /// The subject for a run that has just failed. It reports the task as overdue only if the limit has passed.
     pub fn failure_title(&self, now: Timestamp) -> String {
         let Lapse { host, name, noun, last, limit } = self;
         let age = last.map(|last| now.seconds.saturating_sub(last.seconds).max(0));

@@ -1,4 +1,4 @@
-//! A check of Healthchecks has one state for all problems, and alerts only when that changes.
+//! A Healthchecks check has a single up/down state for all problems, and alerts only when that state changes.
 
 use crate::notify::channel::ping::CheckDown;
 use crate::notify::entry::{Delivery, Entry};
@@ -6,12 +6,12 @@ use crate::notify::event::{Action, Event, Outcome, Severity};
 use crate::notify::model::{Channel, ChannelKind};
 use crate::notify::notifier::Notifier;
 
-/// Whoever was alerted less long ago has yet to look, and will find the new problem too.
+/// Someone alerted within this time is assumed to be still investigating, and will find the new problem too.
 const FRESH_SECONDS: i64 = 3600;
 
 impl Notifier<'_> {
-    /// What keeps the check of `channel` down, besides `entry`. Neither a success of something else may clear it, nor
-    /// an earlier one that is delivered late.
+    /// The open problems, other than `entry`, that keep the check of `channel` down. Neither the success of another
+    /// task nor an older success that is delivered late may bring the check up.
     pub(super) fn check_down(&self, (entry, index): (&Entry, usize), channel: &Channel) -> Option<CheckDown> {
         let ChannelKind::Healthchecks { url } = &channel.kind else { return None };
         let (event, entries) = (&entry.event, self.outbox.list().ok()?.entries);
@@ -35,7 +35,8 @@ impl Notifier<'_> {
         };
         let others: Vec<&Entry> = entries.iter().filter(holds).collect();
         let is_new = entry.trigger.is_none() || others.iter().any(|one| entry.closes.contains(&one.event.id));
-        // Runs that fail together have one cause. A loss has another, and so has whatever follows an old kit.
+        // Runs that fail together are assumed to share a cause. Data loss is a separate problem, and so is any failure
+        // after a persistent notice such as an outdated kit.
         let is_apart = |first: &Event| {
             event.time.seconds - first.time.seconds > FRESH_SECONDS
                 && (first.is_lasting || event.is_lasting && event.severity >= Severity::Error)

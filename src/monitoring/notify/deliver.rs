@@ -301,7 +301,7 @@ impl Notifier<'_> {
         let audience = contact.map_or(channel.audience, |contact| contact.audience);
         let zone = contact.map(|contact| contact.zone).unwrap_or_default();
         let opened = entry.trigger.as_ref().filter(|_| entry.action == Action::Resolve);
-        // `setup` makes two channels of one check.
+        // `setup` creates two channels for one Healthchecks check, so do not list them as other recipients.
         let is_check = matches!(channel.kind, ChannelKind::Healthchecks { .. });
         let (others, own) =
             (if is_check { String::new() } else { entry.others(index) }, &self.directory.templates);
@@ -338,7 +338,7 @@ impl Notifier<'_> {
         Ok(entry.deliveries[item.1].clone())
     }
 
-    /// Applies a verdict: the delivery is done, waits, or moves on to its next channel.
+    /// Applies the result of an attempt: the delivery is done, waits, or moves on to its next channel.
     fn judge(&self, delivery: &mut Delivery, hop: usize, verdict: Verdict, now: Timestamp, drops: bool) {
         let Some(at) = delivery.route.get_mut(hop) else { return };
         let channel = self.directory.channels.get(&at.channel);

@@ -1,6 +1,6 @@
 //! When the daily digest is due. `health::digest` says what it contains.
 //!
-//! The event's id is made from the day, so the outbox itself keeps it from being sent twice.
+//! The event's id is derived from the date, so the outbox deduplicates it.
 
 use crate::notify::entry::Entry;
 use crate::notify::error::NotifyError;
@@ -11,7 +11,7 @@ use crate::notify::notifier::Notifier;
 pub const KIND: &str = "digest";
 
 impl Notifier<'_> {
-    /// Queues today's digest if it is due and new; `make` composes it, given the alarms that are not over.
+    /// Queues today's digest if it is due and new; `make` composes it, given the unresolved alarms.
     pub fn send_digest(&self, host: &str, make: impl FnOnce(&[Entry]) -> Event) -> Result<(), NotifyError> {
         let Some(digest) = &self.directory.digest else { return Ok(()) };
         let clock = digest.zone.clock(self.now().seconds).filter(|clock| clock.time() >= digest.at);

@@ -201,13 +201,13 @@ pub struct Entry {
     pub repeats: u64,
     /// When the event last occurred.
     pub last: Timestamp,
-    /// How many times in a row the problem has come back soon after its end.
+    /// How many times in a row the problem has recurred soon after being resolved.
     #[serde(default)]
     pub returns: u32,
-    /// For the end of a problem that keeps coming back: when it counts as over, in seconds since 1970.
+    /// For the resolution of a flapping problem: when it takes effect, in seconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub calm_at: Option<i64>,
-    /// That of the notifier which has raised it.
+    /// Identifies the configuration that raised the event.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub origin: String,
 }

@@ -122,7 +122,7 @@ impl EventId {
         Self(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
     }
 
-    /// The id of an event that must be sent only once, however often `occasion` is noticed.
+    /// The id of an event that must be sent only once, however often the same occurrence is detected.
     pub fn of(occasion: &str) -> Self {
         Self(blake3::hash(occasion.as_bytes()).to_hex()[..12].to_owned())
     }
@@ -173,7 +173,7 @@ pub struct Event {
     pub details: BTreeMap<String, String>,
     #[serde(default)]
     pub is_drill: bool,
-    /// True for a notice of a problem, which lasts until it is resolved, although no run has failed.
+    /// True for a notice that opens a problem although no run has failed. The problem persists until it is resolved.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_lasting: bool,
     /// Signed links for answering a question. Answers are submitted by POST.
@@ -181,7 +181,7 @@ pub struct Event {
     pub links: Vec<Link>,
 }
 
-/// The detail of a mass change that names the last snapshot before it.
+/// The key in `details` that names the last good snapshot before a mass change.
 pub const LAST_SOUND: &str = "sound_snapshot";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -195,7 +195,7 @@ pub struct Link {
 }
 
 impl Event {
-    /// Creates an event whose problem key is `kind/host/matter`.
+    /// Creates an event whose problem key is `kind/host/subject`.
     pub fn new(
         time: Timestamp,
         host: &str,
@@ -227,12 +227,12 @@ impl Event {
         self.outcome.is_bad() || self.is_lasting
     }
 
-    /// Whether it tells of another loss than `told`, which has the same key.
+    /// Whether this event reports a different data loss than an earlier event with the same key.
     pub fn is_news_after(&self, told: &Event) -> bool {
         self.details.get(LAST_SOUND).is_some_and(|own| told.details.get(LAST_SOUND) != Some(own))
     }
 
-    /// Whether it is about something that is done once, so that no later run would end its failure.
+    /// Whether the event concerns a one-off operation, whose failure no later run would resolve.
     pub fn is_one_off(&self) -> bool {
         match self.kind.as_str() {
             "backup" => self.job.is_none() && self.began.is_some(),

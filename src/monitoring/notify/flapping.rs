@@ -1,8 +1,8 @@
-//! Damps problems that come and go.
+//! Damps flapping problems.
 //!
-//! A problem that has come back twice, each time within `calm_after` of its end, is flapping. The message about
-//! its next end is held for that time. If the problem returns meanwhile, the end is withdrawn, and the problem
-//! counts as one that never ended. A held end needs no further run of the job: it is sent when it is due.
+//! A problem is flapping if it has recurred twice, each time within `calm_after` of being resolved. Its next resolution
+//! is held back for that time. If the problem recurs meanwhile, the resolution is withdrawn and the problem stays open.
+//! A held resolution is sent when it is due, without another run of the job.
 
 use engine::text::format;
 
@@ -12,7 +12,7 @@ use crate::notify::event::Action;
 use crate::notify::notifier::Notifier;
 use crate::notify::route::seconds;
 
-/// A problem that comes back once may have been mended badly; that is worth both messages.
+/// A single recurrence may mean a bad fix, so both the alert and the resolution are still sent.
 const RETURNS_MIN: u32 = 2;
 
 impl Entry {
@@ -20,14 +20,14 @@ impl Entry {
         self.returns >= RETURNS_MIN
     }
 
-    /// Whether this is the end of a problem, and is still held back.
+    /// Whether this entry is a resolution that is still held back.
     pub fn is_calming(&self, now: i64) -> bool {
         self.calm_at.is_some_and(|calm| now < calm)
     }
 }
 
 impl Notifier<'_> {
-    /// Withdraws the held end of the problem `key`, if there is one. The caller holds the outbox's lock.
+    /// Withdraws the held resolution of the problem `key`, if there is one. The caller holds the outbox's lock.
     pub(super) fn reopen(&self, entries: &mut [Entry], key: &str) -> Result<(), NotifyError> {
         let now = self.now().seconds;
         let Some(at) = entries.iter().position(|one| one.event.key == key && one.is_calming(now)) else {
@@ -46,8 +46,8 @@ impl Notifier<'_> {
         self.outbox.save(end)
     }
 
-    /// Counts the returns of the problem that `entry` is about, and holds its end if it is flapping. `open` is
-    /// the entry that has reported the problem, if it is not new.
+    /// Counts the recurrences of the problem in `entry`, and holds back its resolution if it is flapping. `open` is the
+    /// entry that has reported the problem, if it is not new.
     pub(super) fn damp(&self, entry: &mut Entry, open: Option<&Entry>, entries: &[Entry]) {
         let (now, calm) = (self.now().seconds, seconds(self.directory.calm_after));
         let is_its_end = |one: &&Entry| one.event.key == entry.event.key && one.action == Action::Resolve;
@@ -68,7 +68,7 @@ impl Notifier<'_> {
         }
     }
 
-    /// The problems that are open, or whose end is still held back.
+    /// The problems that are open, or whose resolution is still held back.
     pub fn unsettled(&self) -> Result<Vec<Entry>, NotifyError> {
         let (now, mut entries) = (self.now().seconds, self.outbox.list()?.entries);
         let calming = entries.iter().filter(|one| one.is_calming(now));

@@ -9,7 +9,7 @@
 //! - `entry`, `outbox`: the record of one event, and the directory of all records
 //! - `notifier`, `deliver`, `escalate`: raising events, delivering messages, and escalating if nobody
 //!   acknowledges
-//! - `flapping`: problems that come and go; `digest`: the daily summary
+//! - `flapping`: damping of problems that recur; `digest`: the daily summary
 //! - `channel`: one file for each service; `disabled`: channels whose receiver wants no more messages
 //!
 //! This module has no background thread, and leaves reading the configuration and secrets to `notifying`.

@@ -378,7 +378,7 @@ pub struct Directory {
     pub wait: Duration,
     /// The time after which an unresolved problem is reported again.
     pub repeat_after: Duration,
-    /// How long a problem that keeps coming back must stay away to count as over.
+    /// How long a flapping problem must be absent to count as resolved.
     pub calm_after: Duration,
     pub digest: Option<Digest>,
     /// How long finished events are kept.

@@ -28,7 +28,7 @@ pub struct Notifier<'a> {
     pub secrets: &'a dyn Secrets,
     /// Channels whose receiver wants no more messages.
     pub disabled: DisabledChannels,
-    /// Stands for the configuration: several may share an outbox.
+    /// Identifies the configuration, because several may share an outbox.
     pub origin: String,
     /// When each rate-limited channel accepts the next message.
     pub(super) turns: Mutex<BTreeMap<String, Instant>>,
@@ -108,7 +108,7 @@ impl<'a> Notifier<'a> {
         self.settle(entry, &open, is_told)
     }
 
-    /// Whether an alert has failed for good. Monitors count only if there is no other recipient.
+    /// Whether an alert has failed permanently. Monitors count only if there is no other recipient.
     pub fn reached_nobody(&self, entry: &Entry) -> bool {
         let (monitors, others): (Vec<_>, Vec<_>) =
             entry.deliveries.iter().partition(|one| self.gets_all(one.recipient()));
@@ -197,7 +197,7 @@ impl<'a> Notifier<'a> {
             severity: rule.severity.unwrap_or(entry.event.severity),
             now: self.now().seconds,
         };
-        // Whoever asks for failures wants to hear of ransomware too.
+        // A rule for failures also matches persistent notices, such as suspected ransomware.
         let is_asked =
             rule.on.contains(&outcome) || entry.event.is_lasting && rule.on.contains(&Outcome::Failed);
         let wants_it = is_asked && !is_told && entry.event.severity >= rule.min_severity;
@@ -250,8 +250,8 @@ impl<'a> Notifier<'a> {
         self.outbox.find(id)
     }
 
-    /// Acknowledges an event, which stops its reminders, and its escalation both here and in incident services.
-    /// If a reminder has replaced the event, the acknowledgement counts for that.
+    /// Acknowledges an event, which stops its reminders, and its escalation both here and in incident services. If a
+    /// reminder has replaced the event, the acknowledgement applies to the reminder.
     pub fn acknowledge(&self, id: &EventId, ack: Acknowledgement) -> Result<Entry, NotifyError> {
         let now = self.now().seconds;
         let event = self.outbox.load(id)?;

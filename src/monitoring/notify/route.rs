@@ -34,7 +34,7 @@ pub struct Route {
 }
 
 impl Route {
-    /// An empty route that skips anyone who is already a recipient in `deliveries`.
+    /// An empty plan that skips anyone who is already a recipient in `deliveries`.
     pub fn skipping_recipients(deliveries: &[Delivery]) -> Self {
         let seen = deliveries.iter().map(|one| one.recipient().to_owned()).collect();
         Self { seen, ..Self::default() }

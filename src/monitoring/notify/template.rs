@@ -20,7 +20,7 @@ pub struct Words {
     pub text: String,
 }
 
-/// The first mistake in a template's text, if any.
+/// The first error in a template's text, if any.
 pub fn fault(text: &str) -> Option<String> {
     let mut wrong = None;
     fill(text, &mut |name| {

@@ -1,4 +1,4 @@
-//! What follows a snapshot: replicas catch up, locks are renewed, and the figures and the log are noted.
+//! What follows a snapshot: replicas catch up, locks are renewed, and the metrics and the WAL status are recorded.
 //!
 //! Nothing here fails the job, because the snapshot is committed.
 
@@ -32,7 +32,7 @@ pub struct Done {
 }
 
 impl Done {
-    /// Why the job does not end with 0, if so.
+    /// Why the job exits with a non-zero status, if it does.
     pub fn shortfall(&self) -> Option<ErrorKind> {
         if self.report.faults > 0 || self.has_unfit_disk {
             Some(ErrorKind::Partial)
@@ -72,7 +72,7 @@ pub(super) fn follow(
 
 /// Warnings of database servers whose files were copied while they ran, and that no job dumps.
 fn running_servers(work: &Work, report: &BackupReport) -> Vec<String> {
-    // A snapshot of the file system is of one moment, from which a server recovers as from a loss of power.
+    // A snapshot of the file system is crash-consistent: a server recovers from it as from a power loss.
     if work.volumes.is_some() || dumps_in_instant(&report.attachments).is_some() {
         return Vec::new();
     }

@@ -1,7 +1,7 @@
-//! Leaves out of a backup the live files that are saved in a better way, for `exclude_covered`.
+//! Excludes live files that a dump or another job already backs up, for `exclude_covered`.
 //!
-//! They are looked for at each backup. So a project that is down or whose job has stopped working, and a server that is no
-//! longer dumped, are saved as files.
+//! They are determined at each backup. So a project that is down or whose job has stopped working, and a server that is
+//! no longer dumped, are saved as files.
 
 use std::path::{Path, PathBuf};
 
@@ -46,10 +46,10 @@ pub(super) fn patterns(
         }
     }
     for other in other_projects((name, job), context)? {
-        // A container that is given /srv or a home directory does not make that a part of its project.
+        // Mounting /srv or a home directory into a container does not make it part of the project.
         let is_part = |path: &PathBuf| path.components().count() > 2 && !other.is_common(path);
         let paths: Vec<PathBuf> = match project {
-            // Two projects that share a folder must not leave it to each other.
+            // Two projects that share a folder must not both exclude it.
             Some(own) => other.own_data().into_iter().filter(|path| own.surrounds(path)).collect(),
             None => other.written().into_iter().filter(|path| is_part(path) && is_inside(path)).collect(),
         };
@@ -75,8 +75,8 @@ fn other_projects((name, job): Job<'_>, context: &Context) -> Result<Vec<Record>
     Ok(settings.job.iter().filter_map(saved).collect())
 }
 
-/// Whether the job with `runs` has only ever failed, or was overdue at the last success of the job with `own`. The present
-/// time would not do: after a machine was off, all its jobs are overdue, and about to run.
+/// Whether the job with `runs` has only ever failed, or was overdue at the last success of the job with `own`.
+/// Comparing with the current time would be wrong: after a machine was off, all its jobs are overdue, and about to run.
 fn lags(runs: Option<&Runs>, schedule: Option<&str>, own: Option<&Runs>) -> bool {
     if runs.is_some_and(|runs| runs.last.is_some() && runs.done.is_none()) {
         return true;

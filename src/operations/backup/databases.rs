@@ -18,7 +18,8 @@ use crate::backup::dumps::Dump;
 pub fn dumps(job: &JobSettings, context: &Context) -> Result<Vec<Dump>, Failure> {
     let dump = |settings: &DatabaseSettings| -> Result<Dump, Failure> {
         let engine = engine(settings)?;
-        // A paused project has its database as files too. So has a job with `exclude_covered`, if the server is stopped.
+        // The dump is optional if the database's files are backed up too: in a paused project, or with
+        // `exclude_covered` if the server is stopped.
         let is_optional =
             !settings.required.unwrap_or(job.pause != Some(true) && job.exclude_covered != Some(true));
         match spec(settings, engine) {
@@ -46,7 +47,7 @@ pub fn source(settings: &DatabaseSettings, context: &Context) -> Result<Source, 
 }
 
 fn engine(settings: &DatabaseSettings) -> Result<Engine, Failure> {
-    // The configuration was already checked; any remaining mistake is reported here.
+    // The configuration was already checked; any remaining error is reported here.
     settings.engine().ok_or_else(|| {
         let (engine, name) = (&settings.engine, &settings.name);
         Failure::usage(format!("there is no engine {engine:?} for the database {name}"))
@@ -70,7 +71,7 @@ fn spec(settings: &DatabaseSettings, engine: Engine) -> Result<DatabaseSpec, Fai
     spec.verify = settings.verify.unwrap_or(true);
     spec.path = settings.path.clone().unwrap_or_default();
     if let Some(found) = spec.server.container.take_if(|_| engine.is_embedded()) {
-        // Few images have sqlite3, and its locks hold between this machine and a container.
+        // Few images have sqlite3, and its file locks work between the host and a container.
         spec.path = found.container.path_outside(&spec.path).ok_or_else(|| {
             let (path, name) = (spec.path.display(), &found.inside.name);
             Failure::usage(format!("{path} lies in no volume or bind mount of the container {name}"))

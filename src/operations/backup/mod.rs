@@ -1,8 +1,9 @@
 //! Runs one backup job, from its lock to what follows its snapshot.
 //!
-//! `watched` takes the lock, and tells of the result. Between the `hooks`, `run` has the order: the sources with their
-//! project and dumps, the snapshot while the files are held `still`, and what comes `after` it. The `task` is worked out
-//! only once the hook `before` has run, because that may mount the disk, write the list of files or fetch a password.
+//! `watched` takes the lock and sends the notifications. `run` orders the steps between the `hooks`: it resolves the
+//! sources with their project and dumps, takes the snapshot while the files are quiesced, and runs the post-backup
+//! steps. The `task` is resolved only once the `before` hook has run, because that may mount the disk, write the list
+//! of files or fetch a password.
 
 pub mod after;
 mod covered;

@@ -22,7 +22,7 @@ use crate::backup::task;
 
 const PATH_MAX_BYTES: u64 = 4096;
 
-/// Returns what records the project in the snapshot.
+/// Returns the contributor that records the project in the snapshot.
 pub(super) fn add(
     spec: &ProjectSpec,
     options: &mut BackupOptions,
@@ -44,7 +44,7 @@ pub(super) fn add(
         let data = data_of(&project, database);
         let has_files = spec.pause.is_some() && has_files(&record, database, data.as_ref());
         instant.extend(has_files.then(|| database.name.clone()));
-        // The files of a server are left out only if the dump has all that is in them, and no snapshot is made without it.
+        // A server's files are excluded only if the dump covers all their data and is required.
         let is_whole = database.databases.is_empty() && database.exclude.is_empty();
         if let Some((container, data)) = database.container.clone().zip(data)
             && is_whole
@@ -69,7 +69,8 @@ pub(super) fn add(
     Ok(ProjectContributor { record, resolved, instant, warnings, lacks, interrupt })
 }
 
-/// Says that the compose file is gone, if the job has saved one before. Some projects never have one here, as with Portainer.
+/// A message that the compose file is gone, if the job has saved one before. Some projects never have one here, as with
+/// Portainer.
 fn lost_file(record: &Record, spec: &ProjectSpec) -> Option<String> {
     let memory = &spec.known_file;
     let known = read_text(memory, PATH_MAX_BYTES).ok();
@@ -103,7 +104,8 @@ fn data_of(project: &Project, database: &DatabaseSettings) -> Option<PathBuf> {
     project.data_of(container, Family::of_engine(database.engine()?)?)
 }
 
-/// Whether the project's files have all of `database`. A base backup is still needed, for the log to be replayed on it.
+/// Whether the project's files have all of `database`. A base backup is still needed, because the WAL is replayed onto
+/// it.
 fn has_files(record: &Record, database: &DatabaseSettings, data: Option<&PathBuf>) -> bool {
     let container = record.containers.iter().find(|one| database.container.as_ref() == Some(&one.name));
     match (database.engine(), container) {

@@ -1,4 +1,4 @@
-//! What is asked of a backup, beyond the settings of its job.
+//! The options of one backup, in addition to its job's settings.
 
 use std::ffi::OsString;
 use std::num::NonZeroUsize;

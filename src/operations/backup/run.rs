@@ -64,12 +64,13 @@ pub struct Run<'a> {
     interrupt: &'a Interrupt,
     /// The name of the job's records. Backups without a job often have different sources, so they are not compared.
     pub recorded_as: Option<String>,
-    /// True if the backup does not go to the job's repository. A loss is then told once, and does not stay open.
+    /// True if the backup does not go to the job's repository. Suspected data loss is then reported once, and needs no
+    /// acknowledgement.
     pub is_elsewhere: bool,
     trail: Arc<Mutex<Trail>>,
     /// How far the backup got with its repository.
     pub reached: RefCell<Reached>,
-    /// The figures and the warnings for the notification. They stand even if the hook `after` fails.
+    /// The metrics and warnings for the notification. They are kept even if the hook `after` fails.
     pub findings: RefCell<(Figures, String)>,
 }
 
@@ -147,7 +148,7 @@ impl<'a> Run<'a> {
         Ok(done)
     }
 
-    /// A job never begins to pause by itself, because that holds up the application.
+    /// Suggests `pause`. It is never enabled automatically, because it blocks the application.
     fn advise_pause(&self, work: &Work, would_help: bool) {
         let is_still = work.volumes.is_some() || work.freeze.is_some();
         let is_live = work.project.as_ref().is_some_and(|project| project.pause.is_none()) && !is_still;
@@ -166,7 +167,7 @@ impl<'a> Run<'a> {
         Ok((work.options, resolved))
     }
 
-    /// The databases come after the project, because its absence explains that of their containers.
+    /// The databases come after the project, because a missing project explains why their containers are missing.
     fn work(&self) -> Result<Work, Failure> {
         let mut work = task::work(self.request, self.context, self.job)?;
         if let Some(spec) = &work.project {
@@ -177,7 +178,7 @@ impl<'a> Run<'a> {
             work.options.filter.exclude.extend(covered::patterns(job, project, self.context)?);
         }
         work.dumps = self.job.map_or(Ok(Vec::new()), |(_, job)| databases::dumps(job, self.context))?;
-        // The files of a project that is stopped have its databases whole, and no server answers.
+        // A stopped project's files contain its complete databases, and there is no server to dump.
         let stopped = work.project_record.as_ref().filter(|own| own.record.is_stopped());
         let in_files = stopped.and_then(|own| own.instant.as_deref()).unwrap_or_default();
         work.dumps.retain(|dump| !in_files.iter().any(|name| name == dump.name()));
@@ -207,7 +208,7 @@ impl<'a> Run<'a> {
 
     fn judge(&self, destination: &Destination, host: &str) -> Option<Judge> {
         let mut trail = Trail::load(&self.context.state_dir().ok()?, self.recorded_as.as_ref()?);
-        // What is new to a disk that has been away is not what has changed since the last backup.
+        // After a disk swap, the data that is new to this disk is more than what changed since the last backup.
         let disks = rotation::load(self.context, &destination.repository.client().location());
         let has_moved = self.job.is_some_and(|(name, _)| disks.has_moved(&title(host, name)));
         let (before, judged) = (self.earlier().filter(|_| !has_moved), Arc::clone(&self.trail));
@@ -217,7 +218,8 @@ impl<'a> Run<'a> {
         }))
     }
 
-    /// Saves what the judge of the committed snapshot `id` has found, and returns the loss that is open.
+    /// Saves the mass-change findings for the committed snapshot `id`, and returns any unacknowledged suspicion of data
+    /// loss.
     fn leave_trail(&self, id: SnapshotId) -> Option<String> {
         let mut trail = lock(&self.trail);
         trail.last = Some(Moment { id, time: self.context.clock.now() });

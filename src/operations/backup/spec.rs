@@ -1,4 +1,4 @@
-//! The settings of a job, free of flags and variables.
+//! A job's resolved settings, with flags and variables already applied.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::backup::dumps::Dump;
 pub struct Work {
     pub options: BackupOptions,
     pub project: Option<ProjectSpec>,
-    /// What was found of that project, once its paths are among the sources.
+    /// The discovered details of that project, once its paths are among the sources.
     pub project_record: Option<ProjectContributor>,
     pub dumps: Vec<Dump>,
     /// How the system's state is captured, if it is.

@@ -40,7 +40,7 @@ impl Runners {
     }
 }
 
-/// Freezes or snapshots the sources of `resolved`, as `work` says. Snapshots last until the `Held` is dropped.
+/// Freezes or snapshots the sources of `resolved`, as the job specifies. Snapshots last until the `Held` is dropped.
 pub(super) fn hold<'r>(
     work: &Work,
     state_dir: &Path,

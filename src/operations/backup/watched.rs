@@ -1,4 +1,4 @@
-//! Runs one backup under watch: keeps its record, and tells the job's recipients and its repository how it ended.
+//! Supervises one backup: records the run, notifies the job's recipients, and reports the result to the repository.
 
 use std::time::Duration;
 
@@ -56,7 +56,7 @@ pub fn run_one(request: &Request, context: &Context, job: Option<Job<'_>>, show:
     if let Some(activity) = &mut activity {
         (activity.figures, activity.found) = run.findings.take();
         raise_suspicion(context, activity);
-        // The job's recipients hear of a failure wherever it was meant to go.
+        // The job's recipients are notified of a failure even if the backup went to another repository.
         activity.job =
             activity.job.take().or(job.filter(|_| result.is_err()).map(|(name, _)| name.to_owned()));
         notify::ended(context, activity, &result);
@@ -67,8 +67,8 @@ pub fn run_one(request: &Request, context: &Context, job: Option<Job<'_>>, show:
     result
 }
 
-/// Warns of destroyed contents until they are acknowledged. The alarm precedes the backup's success, which a heartbeat
-/// would otherwise take for the last word.
+/// Warns about a suspected mass change until it is acknowledged. The alarm is raised before the backup's success is
+/// sent, or a heartbeat monitor would treat that success as the final state.
 fn raise_suspicion(context: &Context, activity: &Activity) {
     let Some(text) = &activity.figures.suspicion else { return };
     let (name, typed) = (&activity.name, escape::shell(&activity.name));
@@ -93,7 +93,8 @@ fn activity(context: &Context, job: Option<Job<'_>>) -> Option<Activity> {
     let Some(other) = choice.filter(|choice| !fleet::is_at(settings, own, choice)) else {
         return Some(Activity { name: name.to_owned(), job: Some(name.to_owned()), ..activity });
     };
-    // Under a name of its own, it neither makes the job look recent, nor ends its alarm, nor feeds its heartbeat.
+    // Recorded under a separate name, so that it does not count as the job's backup, clear its alarm or ping its
+    // heartbeat.
     let (other, own) = (other.title(), own.unwrap_or_default());
     let by = if context.global.repo.is_some() { "--repo" } else { "LIFEBOAT_REPO" };
     context

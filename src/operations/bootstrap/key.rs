@@ -1,4 +1,4 @@
-//! Points a lost machine's configuration at the repository's new place, and at a kit's passphrase file.
+//! Points a lost machine's configuration at the repository's new location, and at a kit's passphrase file.
 
 use std::ops::Range;
 use std::path::Path;
@@ -49,7 +49,7 @@ pub fn name(
 /// repository is assumed to have moved.
 fn repository_at(url: &str, settings: &Settings) -> Option<(String, bool)> {
     let all = &settings.repository;
-    // An address that was typed without its options is still the same place.
+    // A URL without its query options still names the same location.
     let is_it = |own: &str| own == url || own.split('?').next().map(Path::new) == Some(Path::new(url));
     let there =
         all.iter().find(|(_, one)| is_it(&one.url) || one.replica.iter().any(|replica| is_it(&replica.url)));

@@ -1,4 +1,4 @@
-//! Brings a lost machine's configuration back from its repository.
+//! Restores a lost machine's configuration from its repository.
 //!
 //! It needs a repository's address and a key, and ends with the commands to type next. Anything that cannot
 //! be restored is reported and does not stop the rest: the data can be restored without any configuration.
@@ -44,7 +44,7 @@ pub struct BroughtBack {
     pub shown_fingerprint: String,
     pub host: Option<String>,
     pub written: Vec<PathBuf>,
-    /// What must be entered again on this machine.
+    /// Secrets and files that must be supplied again on this machine.
     pub missing: Vec<String>,
     pub problems: Vec<String>,
     /// The commands to type.
@@ -57,7 +57,7 @@ pub struct BroughtBack {
 
 /// Runs the bootstrap. If `kit` is a kit's passphrase file, the restored configuration is pointed at it.
 pub fn bring_back(request: &Request, kit: Option<&Path>, context: &Context) -> Result<BroughtBack, Failure> {
-    // A file that is named but missing is the one to write.
+    // If the specified configuration file does not exist, it is the destination; use default settings until then.
     let named = config::locate(context.global.config.as_deref(), &context.environment);
     if named.is_some_and(|path| !path.exists()) {
         context.fall_back_on(Settings::default());

@@ -47,7 +47,7 @@ pub fn commands(
     (commands, others.collect())
 }
 
-/// The command by which this machine takes the place of `host`. Scripts run each of `commands`, so it is not among them.
+/// The command that makes this machine replace `host`. It is kept out of `commands`, because scripts run all of those.
 pub fn take_over(snapshot_list: &SnapshotList, host: &str, options: &str) -> Option<String> {
     let lost = snapshot_list.snapshots.iter().rfind(|one| host_for_key(host) == host_for_key(&one.host))?;
     let program = environment::typed_words().next().unwrap_or("lifeboat".into());

@@ -99,7 +99,8 @@ pub fn rehearse(
     Ok(rehearsals)
 }
 
-/// What the job asks of the started machine: as it is configured now on its own host, or else as at its backup.
+/// The job's checks for the booted machine: from the current configuration on its own host, otherwise from the
+/// snapshot.
 fn wishes(request: &Request, original: &Original<'_>, context: &Context) -> Result<BootWishes, Failure> {
     let (snapshot, settings) = (original.snapshot, context.settings()?);
     let job = snapshot.job.as_ref().and_then(|name| settings.job.get(name));

@@ -1,4 +1,4 @@
-//! What the roster says about a drill: which hosts to leave out, whom it misses, and their objectives.
+//! Applies the host list to a drill: which hosts to skip, which lack backups, and their objectives.
 
 use context::Context;
 use context::choosing;
@@ -37,7 +37,7 @@ impl Others {
             Err(failure) => return Err(failure),
         };
         let knowledge = health::knowledge(context, false)?;
-        // A machine without jobs, such as a CI runner, is no host, whatever it is called.
+        // A machine without jobs, such as a CI runner, is not one of the hosts, even if it has the same name.
         let is_visitor = context.settings()?.job.is_empty();
         let is_other = |entry: &Entry| is_visitor && entry.job != NO_JOB || !knowledge.is_own(entry);
         let with_cover = |entry: Entry| {
@@ -69,7 +69,7 @@ impl Others {
         self.find(&host_of(snapshot), snapshot.job.as_deref()).is_some_and(|(_, is_covered)| *is_covered)
     }
 
-    /// Brings `missing` in line with the roster: resting jobs are not missed, and those that never began are.
+    /// Adjusts `missing` to the host list: removes paused and retired jobs, and adds jobs that never ran.
     pub fn correct(&self, missing: &mut Vec<Missing>, request: &Request, now: Timestamp) {
         let rests = |(host, job): &Missing| {
             self.find(host, job.job.as_deref()).is_some_and(|(entry, _)| entry.rest.is_some())
@@ -88,10 +88,10 @@ impl Others {
         }
     }
 
-    /// The objectives of another host's job, and whether it rests.
+    /// The objectives of another host's job, and whether it is paused or retired.
     pub fn objectives(&self, rehearsal: &Rehearsal) -> Option<(Objectives, bool)> {
         let (host, job) = (&rehearsal.snapshots.first()?.host, rehearsal.job.as_deref());
-        // The name tells the machine, if several share the host's.
+        // The result's name identifies the machine if several share a host name.
         let of_machine = self.0.iter().find(|(entry, _)| title(&entry.host, &entry.job) == rehearsal.name);
         let (entry, _) = of_machine.or_else(|| self.find(host, job))?;
         Some((entry.objectives.clone(), entry.rest.is_some()))

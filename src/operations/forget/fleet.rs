@@ -1,4 +1,4 @@
-//! What the roster says about forgetting the snapshots of other hosts: whose policy applies, and to whom none.
+//! Uses the host list to decide which retention policy, if any, applies to the snapshots of other hosts.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -39,7 +39,7 @@ impl Others {
         Ok(Some(Self { repository: name, knowledge, entries }))
     }
 
-    /// The entry of the group's job. Backups without a job go by any entry of their host.
+    /// The entry of the group's job. Backups without a job use any entry of their host.
     fn entry(&self, group: &Group) -> Option<&Entry> {
         let of_host =
             self.entries.iter().filter(|entry| entry.host == group.title || entry.host == group.host);
@@ -47,7 +47,7 @@ impl Others {
         if group.job.is_some() { of_job.next() } else { of_job.min_by_key(|entry| entry.rest.is_some()) }
     }
 
-    /// Whether the group's job has ended for good, so that its snapshots stay as they are.
+    /// Whether the group's job has ended permanently, so that its snapshots stay as they are.
     pub fn has_ended(&self, group: &Group) -> bool {
         self.entry(group)
             .and_then(|entry| entry.rest.as_ref())
@@ -59,7 +59,7 @@ impl Others {
         self.entry(group).filter(|entry| group.job.is_some() || entry.job == NO_JOB)?.objectives.rpo
     }
 
-    /// The policy of the table `[fleet.NAME]` that decides about `group`.
+    /// The policy of the table `[fleet.NAME]` that applies to `group`.
     pub fn retention<'a>(&self, group: &Group, context: &'a Context) -> Option<&'a RetentionSettings> {
         self.entry(group)?;
         let job = group.job.as_deref().unwrap_or(NO_JOB);
@@ -69,7 +69,7 @@ impl Others {
         Some(&context.settings().ok()?.fleet.get(&first.name)?.retention)
     }
 
-    /// Warns of the jobs that no policy covers, apart from those that are `told` of elsewhere.
+    /// Warns of the jobs that no policy covers, apart from those that are reported elsewhere.
     pub fn name_uncovered(&self, told: &BTreeSet<&str>, context: &Context) {
         let grows =
             |entry: &&Entry| entry.series.is_some() && entry.rest.is_none() && entry.retention.is_none();

@@ -1,4 +1,4 @@
-//! Applies the policies of jobs and of a fleet to their snapshots. `maintain::retention` judges each group.
+//! Applies the policies of jobs and of a fleet to their snapshots. `maintain::retention` evaluates each group.
 
 pub mod fleet;
 pub mod plan;

@@ -140,9 +140,9 @@ pub struct Plan {
     pub others: Option<Others>,
 }
 
-/// Whose policy applies to a group.
+/// Which policy applies to a group.
 enum Cover<'a> {
-    /// The one on the command line, or else this one.
+    /// The command line's policy, or else the given configured one.
     By(Option<&'a RetentionSettings>),
     Skipped,
     NotWanted,
@@ -176,7 +176,7 @@ fn cover<'a>(
     })
 }
 
-/// Decides which of the snapshots in `wanted` to keep and which to forget.
+/// Decides which of the selected snapshots to keep and which to forget.
 pub fn plan(
     request: &Request,
     wanted: &Wanted<'_>,
@@ -202,7 +202,7 @@ pub fn plan(
     let clock = clock::ahead(now, readable.iter().map(|snapshot| snapshot.time));
     let (mut plans, mut skipped) = (Vec::new(), Vec::new());
     let collected = Visibility::read(client, keyring)?;
-    // This machine's clock alone ends no protection: a backup has to bear a later date too.
+    // A protection does not expire by this machine's clock alone: a backup must be dated after its end too.
     let reached = readable.iter().map(|one| one.finished).filter(|time| *time <= now).max();
     let mut protected = protected.clone();
     protected.extend(

@@ -55,7 +55,8 @@ pub fn report(
     Ok(!needs_hosts)
 }
 
-/// Returns false if a policy has met machines that cannot be told apart, and so keeps more than it says.
+/// Returns false if a policy found cloned hosts that cannot be distinguished, and so keeps more snapshots than
+/// configured.
 pub fn report_clones(
     plans: &[GroupPlan],
     job: Option<&JobSettings>,

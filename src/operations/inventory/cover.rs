@@ -1,4 +1,4 @@
-//! Compares the inventory with the jobs: each holder is saved, excluded, an alias of another, or not covered.
+//! Compares the inventory with the jobs: each data source is saved, excluded, an alias of another, or not covered.
 
 use std::io;
 use std::os::unix::net::UnixStream;
@@ -21,7 +21,7 @@ pub struct JobScope {
     pub files: Scope,
     /// Its project, by name or directory.
     pub compose: Option<String>,
-    /// Whether its files are of one instant.
+    /// Whether its files are from one point in time.
     pub is_still: bool,
     pub dumps: Vec<DumpedServer>,
 }
@@ -38,7 +38,7 @@ pub struct DumpedServer {
 }
 
 impl DumpedServer {
-    /// What the job leaves open matches any server.
+    /// Whether this names the server `running`. Settings that the job omits match any value.
     pub fn is(&self, running: &Running) -> bool {
         let (server, family) = (&running.server, Family::of_engine(self.engine));
         let is_here =
@@ -61,9 +61,9 @@ pub enum Cover {
     /// By this job.
     Saved(String),
     Excluded,
-    /// It shows data that this has.
+    /// Another view of the data in the named source.
     Alias(String),
-    /// With what is saved of it all the same, or why nothing is; may be empty.
+    /// Not covered. The text says which part is saved anyway, or why nothing is; it may be empty.
     Missing(String),
 }
 
@@ -86,7 +86,7 @@ pub struct Jobs {
 }
 
 impl Jobs {
-    /// Each holder that matters, with its cover.
+    /// Each relevant data source, with its coverage.
     pub fn judge<'i>(&self, inventory: &'i Inventory) -> Vec<(&'i Holder, Cover)> {
         let sources = || self.jobs.iter().flat_map(|job| &job.files.sources);
         let is_store = |holder: &Holder| matches!(holder, Holder::FileSystem(mount) if has_only_stores(mount.target.as_ref(), &self.stores));
@@ -95,7 +95,7 @@ impl Jobs {
         holders.map(|holder| (holder, self.cover(holder, inventory))).collect()
     }
 
-    /// The titles of the holders that are not covered, each with a line about it.
+    /// The titles of the data sources that are not covered, each with a line about it.
     pub fn missing(&self, inventory: &Inventory) -> Vec<(String, String)> {
         let line = |(holder, cover): (&Holder, Cover)| {
             let Cover::Missing(remark) = cover else { return None };
@@ -200,7 +200,7 @@ impl Jobs {
         }
     }
 
-    /// The cover of the directory `path`, as plain files.
+    /// The coverage of the directory `path`, as plain files.
     pub fn of_path(&self, path: &Path, inventory: &Inventory) -> Cover {
         let point = mount_of(path, inventory);
         let fate = |job: &JobScope| {
@@ -246,7 +246,7 @@ impl Jobs {
         }
         let Some(directory) = &running.directory else { return Cover::Missing(String::new()) };
         let project = project_of(running, inventory).and_then(|record| Some((record, self.job_of(record)?)));
-        // Redis replaces its file whole.
+        // Redis replaces its file atomically.
         let is_sound = |job: &JobScope| job.is_still || Family::of_engine(running.engine).is_none();
         match (project, self.of_path(directory, inventory)) {
             (Some((_, job)), _) if job.files.rules.name(directory, Path::new("/")) => Cover::Excluded,

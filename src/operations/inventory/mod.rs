@@ -24,7 +24,7 @@ use machine::model::storage::content::Content;
 use machine::model::storage::mounts::{Keeping, Mount};
 use machine::model::storage::{Device, DeviceKind, Storage};
 
-/// What lies here is somebody's experiment, unless a source contains it.
+/// Data in these directories is treated as temporary, unless a source contains it.
 const TEMPORARY: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
 
 /// Where Docker keeps its containers, unless it is configured otherwise.
@@ -51,11 +51,11 @@ pub struct Inventory {
     pub holders: Vec<Holder>,
     /// The directories in which the runtimes keep their volumes.
     pub volume_stores: Vec<PathBuf>,
-    /// What may hold data, but could not be looked at.
+    /// What may hold data, but could not be inspected.
     pub not_checked: Vec<CheckRecord>,
 }
 
-/// All that holds data. Somebody other than root gets what is theirs.
+/// Lists everything that holds data. Users other than root get only what they own.
 pub fn list(interrupt: &Interrupt) -> Inventory {
     let storage = capture::storage_in_brief(interrupt);
     let is_own = |mount: &&Mount| process::is_root() || is_owned(Path::new(&mount.target));
@@ -109,7 +109,7 @@ fn file_systems(storage: &Storage) -> impl Iterator<Item = &Mount> {
     local.filter(|mount| !Path::new(&mount.target).is_file())
 }
 
-/// The devices that hold something, of which this machine uses nothing.
+/// The devices that hold data but are not in use on this machine.
 fn unmounted(storage: &Storage) -> impl Iterator<Item = &Device> {
     // A container sees the disks of its host.
     let is_machine = storage
@@ -184,7 +184,7 @@ fn of_runtime(runtime: Runtime, not_checked: &mut Vec<CheckRecord>) -> Vec<Holde
 }
 
 impl Holder {
-    /// As people know it. It stays the same for as long as the thing exists.
+    /// The display name, which is stable for as long as the data source exists.
     pub fn title(&self) -> String {
         match self {
             Holder::FileSystem(mount) => mount.target.clone(),
@@ -234,7 +234,7 @@ impl Holder {
         }
     }
 
-    /// Whether it is worth a word to somebody who saves `sources`.
+    /// Whether it is worth reporting to a user who backs up `sources`.
     pub fn matters<'s>(&self, mut sources: impl Iterator<Item = &'s PathBuf>) -> bool {
         if matches!(self, Holder::Server(running) if running.server.container.is_some()) {
             return true;

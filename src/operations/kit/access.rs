@@ -1,6 +1,6 @@
-//! Finds the way to each store for a kit, and makes it known on the machine that opens the kit.
+//! Collects the connection details of each store for a kit, and installs them on the machine that opens the kit.
 //!
-//! ssh itself says how it resolves a name and which key the server accepts, so a kit carries no other key.
+//! ssh is queried for how it resolves a name and which keys the server accepts, so a kit contains only those keys.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -30,14 +30,14 @@ use crate::kit::ways::{SSH_KEYS, Server, Way};
 use crate::kit::{Archive, FILE_MAX_BYTES, Manifest};
 
 const TIME_LIMIT: Duration = Duration::from_secs(60);
-/// The most servers on one way: jump hosts can name each other in a circle.
+/// Maximum number of servers in one chain, because jump hosts can form a cycle.
 const SERVERS_MAX: usize = 8;
 
 /// Private keys, by their fingerprints.
 type Keys = BTreeMap<String, String>;
 
-/// The ways to the stores of `choice`, and the sealed keys that log in. Without the kit's `passphrase`, those
-/// of the kit `before` are kept. What is missing is added to `left_out`.
+/// The connection details for the stores of `choice`, and the encrypted SSH login keys. Without the kit's `passphrase`,
+/// the keys of the previous kit are reused. Anything missing is added to `left_out`.
 pub fn gather(
     choice: &RepositoryChoice,
     passphrase: Option<&SecretText>,
@@ -90,7 +90,7 @@ fn seal(keys: &Keys, passphrase: &SecretText) -> Result<Vec<u8>, Failure> {
     Ok(SlotRecipient::passphrase(passphrase.clone(), WORK_FACTOR_DEFAULT)?.seal_slot(&text, &prompts())?)
 }
 
-/// The sealed keys of the kit `before`. The ways then name only the keys that are among those.
+/// Returns the previous kit's encrypted keys, and drops all other keys from the connection details.
 fn keep(ways: &mut [Way], before: Option<&Archive>, left_out: &mut Vec<String>) -> Option<Vec<u8>> {
     let old_ways = before.iter().flat_map(|before| &before.manifest.ways);
     let kept: Vec<&String> = old_ways.flat_map(|way| &way.login_keys).collect();
@@ -167,7 +167,7 @@ fn resolve(address: &SshAddress, tuning: &SshTuning) -> Option<Server> {
     let mut host_keys: Vec<String> =
         files.filter_map(look_up).flat_map(|found| renamed(&found.text(), &names)).collect();
     if host_keys.is_empty() {
-        // This machine logs in without checking the host key, so the kit can know no better than the server says.
+        // This machine logs in without checking the host key, so the kit has to trust the key that the server presents.
         host_keys = renamed(
             &run("ssh-keyscan", ["-p", port, "--", host]).map(|it| it.text()).unwrap_or_default(),
             &names,
@@ -186,7 +186,7 @@ fn resolve(address: &SshAddress, tuning: &SshTuning) -> Option<Server> {
     })
 }
 
-/// The keys in `lines` of known_hosts, under `names` instead of patterns or hashes.
+/// Rewrites known_hosts `lines` to use `names` instead of patterns or hashes.
 fn renamed(lines: &str, names: &str) -> Vec<String> {
     let rename = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
         ["@cert-authority", _, kind, key, ..] => Some(format!("@cert-authority {names} {kind} {key}")),
@@ -196,11 +196,11 @@ fn renamed(lines: &str, names: &str) -> Vec<String> {
     lines.lines().filter_map(rename).collect()
 }
 
-/// The key files with which a login succeeds that has no agent and asks nobody.
+/// The key files that the server accepts in a non-interactive login without an agent.
 fn accepted_keys(address: &SshAddress, tuning: &SshTuning) -> Keys {
     let alone = ["-v", "-o", "ControlPath=none", "-o", "IdentityAgent=none"].map(OsString::from);
     let login = run(PROGRAM, alone.into_iter().chain(command::arguments(address, tuning, false)));
-    // Some servers send no exit status, so that ssh ends with 255 after a good login too.
+    // Some servers send no exit status, so ssh exits with status 255 even after a successful login.
     let login = login.filter(|login| {
         matches!(login.ending, Ending::Exited(status) if status != 255)
             || login.stderr_tail.contains("Sending subsystem: sftp")
@@ -243,7 +243,7 @@ pub fn install(
             identities.push(folder.join(format!("key-{number}")));
             atomic_write(&identities[number], key.as_bytes())?;
         }
-        // Naming any key makes ssh forget the usual ones.
+        // Any `IdentityFile` disables ssh's default keys, so list those too.
         identities.extend(["id_ed25519", "id_ecdsa", "id_rsa"].map(|name| home.join(".ssh").join(name)));
         let host_keys: Vec<&str> =
             way.servers.iter().flat_map(|one| &one.host_keys).map(String::as_str).collect();
@@ -265,7 +265,7 @@ pub fn install(
     Ok(())
 }
 
-/// A configuration for ssh, in which the first value of a setting counts: the user's own come first.
+/// Generates an ssh configuration. ssh uses the first value of each setting, so the user's own file is included first.
 fn configuration(way: &Way, address: &SshAddress, home: &Path, shared: &str) -> String {
     let own = address.ssh_config.clone().unwrap_or_else(|| home.join(".ssh/config"));
     let mut text = format!(

@@ -1,6 +1,7 @@
-//! A kit that boots: this machine's rescue system (`medium`), with the kit and the questions that lead through a rebuild.
+//! A bootable kit: this machine's boot image (`medium`), with the kit and an interactive guide to the rebuild.
 //!
-//! A stick stays in servers and drawers, so it has no open secret. It lacks even the configuration, which the repository has.
+//! USB drives get left in servers and drawers, so the image has no unencrypted secret. It also omits the configuration,
+//! which is in the repository.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -66,7 +67,8 @@ impl ImageNote {
     }
 }
 
-/// Security updates do not count: the image rebuilds the machine all the same.
+/// The OS, kernel and Lifeboat versions. OS and kernel patch levels are ignored, because the image can still rebuild
+/// the machine.
 fn releases() -> String {
     let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
     let kernel = Vec::from_iter(read("/proc/sys/kernel/osrelease").split('.').take(2)).join(".");
@@ -90,7 +92,7 @@ fn fixed_addresses(interrupt: &Interrupt) -> Vec<String> {
         .collect()
 }
 
-/// The programs that make what fstab names, and what that lies on.
+/// The programs needed to create the file systems in fstab and the devices below them.
 fn needed_tools(interrupt: &Interrupt) -> BTreeSet<String> {
     let storage = storage_in_brief(interrupt);
     let root = storage.mounts.iter().filter(|mount| mount.target == "/").map(|mount| &mount.device);
@@ -124,7 +126,7 @@ pub struct Image {
 }
 
 impl Image {
-    /// Refuses what would fail, before the kit gets a key.
+    /// Checks the preconditions, before a key slot is created for the kit.
     pub fn prepare(archive: &Path, context: &Context) -> Result<Self, Failure> {
         let path = archive.with_extension("iso");
         if path.exists() && !boot_image::is_image(&path) {
@@ -192,7 +194,7 @@ fn overlay(kit: &Archive, interrupt: &Interrupt) -> Overlay {
     overlay
 }
 
-/// What the scripts know of this machine: how it reaches the network, and each store.
+/// Shell definitions for the boot scripts: this machine's network settings, and how to reach each store.
 fn site(manifest: &Manifest, interrupt: &Interrupt) -> String {
     let network = network_in_brief(interrupt);
     let layers = network.uplink().map(|uplink| network.stack_of(uplink)).unwrap_or_default();
@@ -218,7 +220,7 @@ fn site(manifest: &Manifest, interrupt: &Interrupt) -> String {
         + &format!("find_repository() {{ {ways}; }}\n")
 }
 
-/// The call of a function in store.sh.
+/// The call to the function in store.sh that locates the store at `url`.
 fn way_to(url: &str) -> String {
     let Some(directory) = directory_of(url) else { return format!("at_address {}", quoted(url)) };
     let (directory, mounts) =

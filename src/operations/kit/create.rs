@@ -199,7 +199,8 @@ fn archive_path(
     Ok(std::path::absolute(&path).map_err(|error| SysError::at("find", &path, error))?)
 }
 
-/// The archive's default name. Among several repositories, only the default one goes without its name.
+/// The archive's default name. With several repositories, it includes the repository's name, except for the default
+/// one.
 fn usual_name(host: &str, choice: &RepositoryChoice, context: &Context) -> Result<PathBuf, Failure> {
     let settings = context.settings()?;
     let is_usual = settings.repository.len() < 2 || settings.defaults.repository == choice.name;
@@ -337,8 +338,8 @@ fn credentials(
     Ok(Some(sealed))
 }
 
-/// The file whose existence records that `sealed` contains `text`. The hash stays on this machine, because it
-/// would let a finder of the kit test guesses at the access key.
+/// The file whose existence records that `sealed` contains `text`. The hash stays on this machine, because anyone who
+/// finds the kit could use it to brute-force the access key.
 fn receipt(directory: &Path, sealed: &[u8], text: &SecretText) -> PathBuf {
     let hash = blake3::Hasher::new().update(sealed).update(text.expose().as_bytes()).finalize();
     directory.join(hash.to_hex().as_str())

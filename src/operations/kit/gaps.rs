@@ -1,4 +1,4 @@
-//! What a kit does not cover, found by comparing configurations with what the kit's program has seen.
+//! What a kit does not cover, found by comparing configurations with the snapshots that the kit's program has listed.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -20,7 +20,7 @@ pub struct Series {
     pub job: Option<String>,
 }
 
-/// Something that a new machine cannot do with the kit alone. Its data comes back all the same.
+/// Something that a new machine cannot do with the kit alone. The data can still be restored.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Limit {
     /// `notify`, `database` or `configuration`.
@@ -28,7 +28,7 @@ pub struct Limit {
     pub text: String,
 }
 
-/// The limits of a kit that has this configuration.
+/// The limitations of a kit that has this configuration.
 pub fn limits(settings: &Settings) -> Vec<Limit> {
     let limit = |(source, purpose)| {
         let (kind, what) = match purpose {
@@ -44,8 +44,8 @@ pub fn limits(settings: &Settings) -> Vec<Limit> {
     needs(settings).into_iter().filter_map(limit).collect()
 }
 
-/// The jobs of `settings`, as (host, job), that belong into the kit's repository but have no backup there.
-/// `own` is the host whose configuration it is.
+/// The jobs of `settings`, as (host, job), that use the kit's repository but have no backup there. `own` is the host
+/// whose configuration it is.
 pub fn unsaved(
     kit: &Manifest,
     (own, settings): (&str, &Settings),
@@ -60,7 +60,7 @@ pub fn unsaved(
         let is_its = |one: &Series| {
             one.job.as_ref() == Some(name) && (may_be_shared || host_for_key(&one.host) == host_for_key(host))
         };
-        // Without a configured repository, an option or a variable names it, as it did for this host's kit.
+        // A job without a configured repository gets it from an option or a variable, as this host's kit did.
         let is_in_kit = repository.map_or(host_for_key(own) == host_for_key(&kit.host), |one| kit.opens(one));
         if is_in_kit && !saved.iter().any(is_its) {
             unsaved.push((host.to_owned(), name.clone()));
@@ -69,7 +69,7 @@ pub fn unsaved(
     unsaved
 }
 
-/// A sentence for each of the kit's files in `site` that is not among those that opening it has `written`.
+/// A message for each file in the kit's `site` directory that opening the kit did not restore.
 pub fn not_back(site: &Path, written: &[PathBuf]) -> Vec<String> {
     let names: BTreeSet<_> = written.iter().filter_map(|path| path.file_name()).collect();
     let dirs = [site.to_owned(), site.join(RUNBOOKS)];

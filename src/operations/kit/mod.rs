@@ -1,4 +1,5 @@
-//! The recovery kit. This file has its archive's format, and `note` what this machine remembers of its kits.
+//! The recovery kit. This file defines the archive format; `note` keeps local records of the kits that this machine has
+//! made.
 
 pub mod access;
 mod bootable;
@@ -60,10 +61,10 @@ pub struct Manifest {
     pub slot: String,
     /// Set if the passphrase is divided into shares.
     pub sharing: Option<Sharing>,
-    /// How to reach the stores whose address does not say it.
+    /// Connection details for the stores whose URL is not enough to reach them.
     #[serde(default)]
     pub ways: Vec<Way>,
-    /// The processors that it has a program for, beginning with that of `lifeboat`.
+    /// The CPU architectures for which the kit has an executable, starting with that of the main one.
     #[serde(default)]
     pub processors: Vec<String>,
 }

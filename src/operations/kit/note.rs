@@ -1,8 +1,7 @@
-//! What this machine remembers of the kits that it has made, and whether they still work.
+//! Local records of the kits that this machine has made, and whether they still work.
 //!
-//! `key passwd`, `key remove` and `kit test` write what they find into the notes, and `status` reads only
-//! these, so all of them agree. `status` follows the newest kit of each repository: older ones are ended on
-//! purpose.
+//! `key passwd`, `key remove` and `kit test` update the records, and `status` reads nothing else, so all of them agree.
+//! `status` tracks only the newest kit of each repository, because older ones are revoked deliberately.
 
 use std::path::PathBuf;
 
@@ -23,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use crate::kit::bootable::ImageNote;
 use crate::kit::{Archive, FILE_MAX_BYTES, Manifest};
 
-/// The note of the last kit, which earlier releases read too, and the list of those before it.
+/// State files: the record of the last kit, which earlier releases also read, and the list of earlier kits.
 const LAST: &str = "kit";
 const EARLIER: &str = "kits";
 const EARLIER_MAX: usize = 100;
@@ -36,17 +35,17 @@ pub struct Note {
     pub location: String,
     /// A hash of the configuration and the files beside it.
     pub digest: Option<String>,
-    /// The slot that opens the kit now; a new passphrase changes it, unlike the one in the archive.
+    /// The slot that opens the kit now; a passphrase change updates this, but not the archive's manifest.
     pub slot: String,
     /// True if `slot` was missing from the repository when last checked.
     pub has_lost_key: bool,
     /// The time in the kit's manifest, by which a copy of the archive is recognised.
     #[serde(default)]
     pub made: Option<Timestamp>,
-    /// As [`Archive::is_bound`]; unknown in the notes of earlier releases.
+    /// As [`Archive::is_bound`]; `None` in records from earlier releases.
     #[serde(default)]
     pub is_bound: Option<bool>,
-    /// True if the last `kit test` could not open the repository, and not for lack of the passphrase.
+    /// True if the last `kit test` could not open the repository for a reason other than a wrong passphrase.
     #[serde(default)]
     pub has_failed: bool,
     /// True if the last `kit test` has opened the repository, but could not read a file of each job.
@@ -59,7 +58,8 @@ pub struct Note {
     pub image: Option<ImageNote>,
 }
 
-/// The access keys in a kit. It may have keys of its own, so only those count as given up that this machine has used too.
+/// The access keys in a kit. A kit may have dedicated keys, so keys count as retired only if this machine once used
+/// them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AccessNote {
     /// A hash of their ids.
@@ -68,7 +68,7 @@ pub struct AccessNote {
     pub are_given_up: bool,
 }
 
-/// A hash of the ids of the lasting access keys by which this process opens `choice`; `None` if there are none.
+/// A hash of the ids of the long-term access keys with which this process opens `choice`; `None` if there are none.
 pub fn access_ids(choice: &RepositoryChoice, client: &Client) -> Option<String> {
     let keys = choice
         .urls()
@@ -96,7 +96,7 @@ fn load<T: serde::de::DeserializeOwned>(name: &str, context: &Context) -> Option
     read_json(&context.state_dir().ok()?.join(name), FILE_MAX_BYTES)
 }
 
-/// Writes `notes`, which are sorted oldest first.
+/// Writes the records, which must be sorted oldest first.
 fn store(notes: &[Note], context: &Context) -> Result<(), Failure> {
     let Some((last, earlier)) = notes.split_last() else { return Ok(()) };
     let state = context.state_dir()?;
@@ -108,7 +108,7 @@ fn store(notes: &[Note], context: &Context) -> Result<(), Failure> {
     Ok(atomic_write(&state.join(LAST), &serde_json::to_vec(last).unwrap_or_default())?)
 }
 
-/// Lets `change` look at each note.
+/// Applies `change` to each record, and saves them if any changed.
 fn update(context: &Context, change: impl FnMut(&mut Note)) {
     let before = Note::all(context);
     let mut notes = before.clone();
@@ -121,12 +121,12 @@ fn update(context: &Context, change: impl FnMut(&mut Note)) {
 }
 
 impl Note {
-    /// The note of the last kit.
+    /// The record of the last kit.
     pub fn read(context: &Context) -> Option<Self> {
         load(LAST, context)
     }
 
-    /// The notes of all kits, oldest first.
+    /// The records of all kits, oldest first.
     fn all(context: &Context) -> Vec<Self> {
         let mut notes: Vec<Self> = load(EARLIER, context).unwrap_or_default();
         if let Some(last) = Self::read(context) {
@@ -136,7 +136,7 @@ impl Note {
         notes
     }
 
-    /// The note of the kit with this manifest, if this machine has made it.
+    /// The record of the kit with this manifest, if this machine has made it.
     pub fn of(manifest: &Manifest, context: &Context) -> Option<Self> {
         let is_it = |one: &Self| match one.made {
             Some(made) => made == manifest.made,
@@ -147,7 +147,7 @@ impl Note {
         Self::all(context).into_iter().rfind(is_it)
     }
 
-    /// Saves the note of a kit that was just made.
+    /// Saves the record of a kit that was just made.
     pub fn save(&self, context: &Context) -> Result<(), Failure> {
         let mut notes = Self::all(context);
         notes.retain(|one| one.archive != self.archive);
@@ -200,7 +200,7 @@ impl Note {
         files.is_some_and(|files| self.digest != Some(files.digest(&self.repository)))
     }
 
-    /// The command that makes the kit anew.
+    /// The command that recreates the kit.
     pub fn renewal(&self, context: &Context) -> String {
         let bootable = if self.image.is_some() { " --bootable" } else { "" };
         let command = format!(
@@ -236,7 +236,7 @@ fn followed(context: &Context) -> Vec<Note> {
 pub fn problems(context: &Context) -> Vec<Problem> {
     let problem = |note: &Note| {
         let of_image = || note.image.as_ref()?.complaint(note.made, context.interrupt_flag());
-        // A new kit would read no more.
+        // Unreadable files are not fixed by renewing the kit, so suggest another test for those.
         let (text, command) = match note.complaint(context).or_else(of_image) {
             Some(text) => (text, note.renewal(context)),
             None if note.lacks_files => (

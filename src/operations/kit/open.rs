@@ -34,7 +34,7 @@ pub struct Request {
 /// Does what `lifeboat recover --apply` does.
 pub type Recover = fn(RepositoryChoice, &Context) -> CommandResult;
 
-/// Opens the kit, and lets `show` report the configuration that has come back.
+/// Opens the kit, and calls `show` to report the restored configuration.
 pub fn open(
     request: &Request,
     context: &Context,
@@ -78,7 +78,7 @@ pub fn open(
             }
             let choice =
                 RepositoryChoice { fingerprint: request.fingerprint.clone(), ..context.repository(None)? };
-            // What is left is worth having even if something is lost.
+            // Restore the configuration even if the recovery was incomplete.
             let (recovered, opened) = (recover(choice, context)?, bring_back()?);
             Ok(if recovered == Outcome::Done { opened } else { recovered })
         })
@@ -101,7 +101,7 @@ pub fn open(
     opened
 }
 
-/// Asks whether to undo what has caused `failure`. Without consent, fails with the commands that do.
+/// Offers to run `recover` to undo the cause of `failure`. If the user declines, fails with a hint on how to do so.
 fn offer_recovery(failure: Failure, (url, dir): (&str, &Path), context: &Context) -> Result<(), Failure> {
     if context.output.console.is_attended() && !context.output.json {
         context.output.warn(&escape::lines(failure.message()));
@@ -180,7 +180,7 @@ pub fn at_one_of<T>(
                         failure.message()
                     }));
                 }
-                // A bucket that can be brought back is the best news.
+                // Prefer the error of a bucket that can be recovered from its versions.
                 last = if last.is_hidden { last } else { failure };
             }
             result => return result,

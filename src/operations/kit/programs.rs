@@ -1,4 +1,4 @@
-//! The programs that a kit carries for other processors than this machine's, as `lifeboat-PROCESSOR`.
+//! The executables that a kit carries for other CPU architectures, as `lifeboat-PROCESSOR`.
 
 use std::collections::BTreeMap;
 use std::env::consts::ARCH;
@@ -15,7 +15,7 @@ use engine::text::escape;
 use crate::kit::{FOLDER, PROGRAM, SCHEMA};
 
 const PROGRAM_MAX_BYTES: u64 = 512 << 20;
-/// ELF's numbers of machines, with the names that `uname -m` prints.
+/// ELF `e_machine` values, with the names that `uname -m` prints.
 const PROCESSORS: [(u8, &str); 2] = [(62, "x86_64"), (183, "aarch64")];
 
 pub type Programs = BTreeMap<&'static str, Vec<u8>>;
@@ -25,7 +25,7 @@ pub fn path_of(processor: &str) -> String {
     format!("{FOLDER}/{PROGRAM}-{processor}")
 }
 
-/// The `given` programs, and those that the kit `before` has for yet other processors.
+/// The `given` executables, plus those for further architectures from the previous kit.
 pub fn gather(given: &[PathBuf], before: Option<&Path>) -> Result<Programs, Failure> {
     let kept = before.map(|kit| carried(kit).map_err(|error| SysError::at("read", kit, error)));
     let mut programs = kept.transpose()?.unwrap_or_default();

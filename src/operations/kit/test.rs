@@ -1,8 +1,8 @@
 //! Proves that a kit is sufficient.
 //!
-//! The program in the archive does the work, in an environment with nothing but the unpacked files. It opens
-//! the kit as a person would, and is then called again with the unpacked directory, to read a file of each
-//! job. That program may be an old one, so only its data is used, never its sentences.
+//! The program in the archive does the work, in an environment with nothing but the unpacked files. It opens the kit as
+//! a person would, and is then called again with the unpacked directory, to read a file of each job. That program may
+//! be an old one, so only its structured output is interpreted, never its messages.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -54,13 +54,13 @@ pub struct Document {
     /// The parts of the test that could not run.
     #[serde(default)]
     pub not_checked: Vec<CheckRecord>,
-    /// The slot that opened the repository, and what it has; the programs of earlier releases tell neither.
+    /// The slot that opened the repository, and the jobs that have snapshots. Earlier releases report neither.
     pub slot: Option<String>,
     pub series: Option<Vec<Series>>,
 }
 
 impl Document {
-    /// True if the test has run whole, and found no problem.
+    /// True if all required checks ran and found no problem.
     pub fn is_enough(&self) -> bool {
         self.problems.is_empty() && !self.not_checked.iter().any(CheckRecord::prevents_success)
     }
@@ -92,8 +92,8 @@ pub fn test(
     }
 }
 
-/// Opens a kit that this program has just made, in an empty environment. The kit's copy of the program is not run, because
-/// the temporary directory of a hardened machine runs none.
+/// Opens a kit that this program has just made, in an empty environment. The kit's copy of the program is not run,
+/// because hardened machines mount the temporary directory noexec.
 pub fn opens_alone(archive: &Path, passphrase: &SecretText, context: &Context) -> Result<(), Failure> {
     let (scratch, own) = (Scratch::create(None, "kit", context)?, environment::own_program()?);
     let (dir, home) = (scratch.path.join(FOLDER), scratch.path.join("home"));
@@ -163,7 +163,7 @@ struct BroughtBack {
     written: Vec<PathBuf>,
 }
 
-/// The same of `lifeboat.snapshots/1`.
+/// The part of `lifeboat.snapshots/1` that the test needs.
 #[derive(Deserialize)]
 struct Listed {
     snapshots: Vec<Series>,
@@ -193,7 +193,7 @@ fn try_out(kit: &Manifest, dir: &Path, home: &Path, context: &Context) -> Result
 /// Adds the jobs that the kit does not bring back, and what else it cannot do.
 fn add_gaps(document: &mut Document, kit: &Manifest, dir: &Path, context: &Context) -> Result<(), Failure> {
     let path = dir.join(SITE).join(CONFIGURATION);
-    // Relative paths mean what they mean in this machine's configuration.
+    // Resolve relative paths as in this machine's configuration.
     let place = config::locate(context.global.config.as_deref(), &context.environment);
     let parse = |text: String| config::parse(&text, place.as_ref().unwrap_or(&path), &context.environment);
     let packed = config::read(&path).ok().and_then(|text| parse(text).ok());
@@ -237,11 +237,11 @@ fn ask<T: DeserializeOwned>(
     let program: PathBuf = dir.join(PROGRAM);
     let mut invocation = Invocation::new(&program, words.iter().map(Into::into).chain([path.to_owned()]))
         .variable("HOME", home)
-        // The role of this machine is lost with it.
+        // Do not use this machine's instance role, which a replacement machine would not have.
         .variable("AWS_EC2_METADATA_DISABLED", "true")
         .variable("PATH", "/usr/bin:/bin");
     let own = home.join(CONFIGURATION);
-    // The program would find this machine's configuration there.
+    // Keep the program from reading this machine's system-wide configuration.
     if Path::new(config::SYSTEM_FILE).exists() && (words == ["kit", "open"] || own.exists()) {
         invocation = invocation.variable("LIFEBOAT_CONFIG", own);
     }
@@ -298,7 +298,8 @@ fn is_state(path: &str) -> bool {
     Path::new(path).starts_with(model::DIRECTORY)
 }
 
-/// Reads the first non-empty file, of the system's state only if there is no other, and returns its path and size.
+/// Reads the first non-empty file, and returns its path and size. Uses a file of the system state only if there is no
+/// other.
 fn read_one(opened: &Opened<'_>, snapshot: &Snapshot) -> Result<Option<(String, u64)>, Failure> {
     let (reading, root) = (opened.reading()?, path_of(None)?);
     let mut found: Option<Row> = None;

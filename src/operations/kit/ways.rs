@@ -1,4 +1,4 @@
-//! What a kit says about the way to each store. An address alone does not lead there: a directory may be a
+//! The connection details that a kit records for each store. A URL alone may not be enough: a directory may be a
 //! mounted share, and a server's name may mean something only in the lost machine's ssh configuration.
 
 use base64::Engine as _;
@@ -9,17 +9,17 @@ use serde::{Deserialize, Serialize};
 /// The private keys that log in, as JSON sealed with the kit's passphrase.
 pub const SSH_KEYS: &str = "ssh-keys.age";
 
-/// The way to the store at `url`.
+/// How to connect to the store at `url`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Way {
     pub url: String,
-    /// What was mounted where the directory is, for people.
+    /// A human-readable description of the mount that held the directory.
     pub mounted: Option<String>,
     /// The store's SSH server, and then the jump hosts before it.
     pub servers: Vec<Server>,
     /// The fingerprints of the keys that log in there.
     pub login_keys: Vec<String>,
-    /// The private authorities by which a bucket's server is trusted, as PEM.
+    /// The private CA certificates for a bucket's server, as PEM.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub certificates: String,
 }

@@ -79,7 +79,7 @@ pub struct Notifications {
     origin: String,
 }
 
-/// A short name for the configuration. Several may share a state directory.
+/// A short id for the configuration file. Several configurations may share a state directory.
 pub fn origin(context: &Context) -> String {
     let path = locate(context.global.config.as_deref(), &context.environment)
         .and_then(|path| path.canonicalize().ok());

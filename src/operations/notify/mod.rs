@@ -82,8 +82,9 @@ fn raise(context: &Context, activity: &Activity, outcome: Outcome, text: &str) -
     }
 }
 
-/// Sends a start event to the monitors that subscribe to it. Healthchecks raises an alarm unless an end follows soon,
-/// which a laptop cannot promise, and a run at a terminal sends only if it succeeds.
+/// Sends a start event to the monitors that subscribe to it. Healthchecks is skipped on laptops and in interactive
+/// runs, because it raises an alarm unless an end event follows soon. A laptop cannot guarantee one, and an interactive
+/// run sends one only on success.
 pub fn begun(context: &Context, activity: &Activity) {
     let told = EventSender::open(context, activity).and_then(|sender| {
         let Some(mut sender) = sender else { return Ok(Raised::Nobody) };
@@ -104,7 +105,7 @@ pub fn begun(context: &Context, activity: &Activity) {
     }
 }
 
-/// Runs `work`, which adds figures and findings to `activity`, and reports the result.
+/// Runs `work`, which adds metrics and findings to `activity`, and reports the result.
 pub fn reported(
     context: &Context,
     mut activity: Activity,
@@ -115,8 +116,8 @@ pub fn reported(
     result
 }
 
-/// Records and reports a result, unless the command is waiting, was already running, or has failed before
-/// somebody's eyes.
+/// Records and reports a result, unless the command is waiting, was already running, or has failed in an interactive
+/// session.
 pub fn ended(context: &Context, activity: &Activity, result: &CommandResult) {
     let found = &activity.found;
     let (outcome, text) = match result {
@@ -129,7 +130,7 @@ pub fn ended(context: &Context, activity: &Activity, result: &CommandResult) {
     };
     let has_failed = outcome == Outcome::Failed;
     let error = result.as_ref().err().filter(|_| has_failed).map(Failure::kind);
-    // Damage, and what a job's snapshot lacks, stay so after the person has left.
+    // Damage and incomplete job snapshots persist, so they are reported even in an interactive session.
     let is_passing = has_failed || outcome == Outcome::Partial && activity.job.is_none();
     if is_passing && standing::is_seen(context, activity) || standing::is_slip(context, activity, error) {
         return;
@@ -141,7 +142,7 @@ pub fn ended(context: &Context, activity: &Activity, result: &CommandResult) {
     let figures = Figures { remedy: step, is_cut_off, ..activity.figures.clone() };
     note(context, &Activity { figures, ..activity.clone() }, outcome, exit_status, &text);
     match (activity.kind, outcome, remedy) {
-        // `watch` has it continued, and raises the alarm if that does not help.
+        // `watch` resumes the run, and raises the alarm if that fails.
         _ if is_cut_off => {}
         ("backup", Outcome::Failed, _) => unprotected(context, activity, &text),
         (.., Some(remedy)) => {

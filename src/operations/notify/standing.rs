@@ -1,4 +1,5 @@
-//! Decides which failures are open problems. What somebody has typed and seen fail is none, nor is a run that will continue.
+//! Decides which failures become open problems. Failures of interactive commands do not, nor do interrupted runs that
+//! will be resumed.
 
 use std::time::Duration;
 
@@ -23,20 +24,20 @@ use crate::notify::{Activity, origin};
 const FILE: &str = "routines.json";
 const FILE_MAX_BYTES: u64 = 1 << 20;
 const ROUTINES_MAX: usize = 200;
-/// Nobody repeats a slip letter by letter after this long.
+/// A command line that is repeated exactly after this time is not a typo.
 const REPEATED_AFTER: Duration = Duration::from_secs(1800);
 
 pub(super) fn is_scheduled(context: &Context) -> bool {
     context.environment.get("LIFEBOAT_TASK").is_some()
 }
 
-/// Whether somebody is at the terminal. A runbook calls the others all the same.
+/// Whether somebody is at the terminal. Always false for runbooks, which must notify others anyway.
 pub fn is_seen(context: &Context, activity: &Activity) -> bool {
     terminal::is_attended() && !is_scheduled(context) && !activity.is_of_any_host
 }
 
-/// Whether a run that has ended with the error `kind` looks mistyped. Without a terminal it may come from somebody's own
-/// cron line, so a command line that has succeeded before, or comes again later, is no slip.
+/// Whether a run that has ended with the error `kind` looks mistyped. Without a terminal it may come from somebody's
+/// own cron line, so a command line that has succeeded before, or comes again later, does not count as a typo.
 pub(super) fn is_slip(context: &Context, activity: &Activity, kind: Option<ErrorKind>) -> bool {
     let Ok(settings) = context.settings() else { return false };
     if is_scheduled(context)
@@ -66,13 +67,13 @@ pub(super) fn is_slip(context: &Context, activity: &Activity, kind: Option<Error
     write_json(&file, &all).is_ok() && now < from
 }
 
-/// Whether a scheduled run has failed because it was stopped, or because the machine went to sleep under it.
+/// Whether a scheduled run has failed because it was stopped, or because the machine was suspended during the run.
 pub(super) fn is_cut_off(context: &Context, activity: &Activity) -> bool {
     let has_slept = awake_and_asleep_seconds().1 > activity.began_asleep_seconds + ASLEEP_MIN_SECONDS;
     is_scheduled(context) && (context.interrupt_flag().is_set() || has_slept)
 }
 
-/// Enters a bad `outcome` in the list of problems, or takes it off after a good one.
+/// Adds a bad `outcome` to the list of problems, or removes the entry after a good one.
 pub(super) fn enter(
     context: &Context,
     activity: &Activity,

@@ -1,4 +1,4 @@
-//! Says what to do after a rescue: the commands that restore what is missing, by the problem of each finding.
+//! Prints advice after a rescue: commands that restore what is missing, chosen by the cause of each finding.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -66,7 +66,7 @@ pub fn next(
     context: &Context,
     indexed: &IndexedRepository,
 ) -> Result<(), Failure> {
-    // What follows `--before` is what the user wants to be rid of.
+    // The user wants to discard everything after `--before`.
     let at = format!(" --at {}", shell(&before.map_or("latest".into(), exact)));
     let interrupt = context.interrupt()?;
     let reading = Reading { repository: indexed, monitor: &Silent, interrupt, threads: 1 };
@@ -237,7 +237,7 @@ fn advise(
     );
 }
 
-/// Whether the running system has got files or databases of a whole host, which its services may not have noticed.
+/// Whether a host's files or databases were restored to the running system, whose services may not have picked them up.
 pub fn needs_restart(drill: &Drill, names: &[String]) -> bool {
     let is_whole =
         |job: &Rehearsal| names.is_empty() || job.snapshots.iter().any(|one| names.contains(&one.host));
@@ -249,7 +249,7 @@ pub fn needs_restart(drill: &Drill, names: &[String]) -> bool {
         .any(|job| job.target == "/" && has_restored(job) && (is_whole(job) || !is_project(job)))
 }
 
-/// The command that restores what the target's system has kept into another directory.
+/// The command that restores the skipped system paths into another directory.
 fn restore_elsewhere_command(job: &Rehearsal) -> Option<String> {
     let id = job.snapshots.first().filter(|_| !job.not_restored.is_empty())?.id.short();
     let option = |path: &ExactPath| include(path);

@@ -74,7 +74,7 @@ pub fn ask(
     let typed = request.before.as_ref().map(|text| time_of(text, named, &snapshot_list, now)).transpose()?;
     let before = typed.or(begun.and_then(|rescue| rescue.before));
     let mut doubts = Vec::new();
-    // If `--before` leaves nothing, that is named instead of a repository or a host without snapshots.
+    // If `--before` leaves nothing, report that, rather than claiming that the repository or host has no snapshots.
     let too_new = before.map(|time| begun_after(&snapshot_list, time)).unwrap_or_default();
     let option = before.map(|time| format!("--before {}", format::rfc3339(time))).unwrap_or_default();
     let none_that_old = |name: Option<&String>| {
@@ -203,7 +203,8 @@ fn begun_after(list: &SnapshotList, time: Timestamp) -> Vec<Snapshot> {
     list.snapshots.iter().filter(|one| seen.insert(series(one)) && one.time > time).cloned().collect()
 }
 
-/// The last recent mass change in the job of `newest`: its marked snapshot, and a time that chooses the last sound one.
+/// The last recent mass change in the job of `newest`: its marked snapshot, and a time that selects the last unaffected
+/// one.
 fn last_mass_change<'a>(
     list: &'a SnapshotList,
     newest: &Snapshot,
@@ -241,7 +242,7 @@ fn time_of(
     }
     let mut newest = snapshot_list.newest_of_each(now);
     newest.retain(|one| names.is_empty() || names.iter().any(|name| is_selected(name, one)));
-    // A clean-up that was acknowledged in one job must not take all others back with it.
+    // An acknowledged mass change in one job, such as a cleanup, must not roll back all other jobs.
     let times = newest.iter().filter_map(|one| {
         let (marked, time) = last_mass_change(snapshot_list, one, now)?;
         Some((!mass_change::is_open(&[one], marked), time))
@@ -251,7 +252,7 @@ fn time_of(
     })
 }
 
-/// A job's newest snapshot until the time of `--before`, if the evidence speaks against its date.
+/// A job's newest snapshot before `--before`, whose claimed time is contradicted by other evidence.
 struct Doubt {
     snapshot: Snapshot,
     text: String,
@@ -259,12 +260,12 @@ struct Doubt {
     has_earlier: bool,
 }
 
-/// Leaves the snapshots that were complete at `time`. A host without any keeps those that claim to be that old.
+/// Keeps only the snapshots that were complete at `time`. A host without any keeps those that claim to be that old.
 fn leave_later(snapshot_list: &mut SnapshotList, time: Timestamp) -> Vec<Doubt> {
     let SnapshotList { snapshots, dates, .. } = snapshot_list;
     snapshots.retain(|snapshot| snapshot.time <= time);
     let is_proven = |one: &Snapshot| dates.complete(one).time <= time;
-    // It goes by hosts, because a thief can make a snapshot look like another machine's, or another job's.
+    // Decide per host, because an attacker can make a snapshot look like another machine's, or another job's.
     let proven = || snapshots.iter().filter(|one| is_proven(one));
     let hosts: BTreeSet<String> = proven().map(|one| one.host.clone()).collect();
     let jobs: BTreeSet<String> = proven().map(series).collect();
@@ -303,7 +304,7 @@ fn missing_of(
     })
 }
 
-/// Takes out the compose projects whose jobs were dropped or retired, unless `names` has the job: a rescue would start
+/// Excludes the compose projects whose jobs were dropped or retired, unless `names` has the job: a rescue would start
 /// them. `is_now` is false for a rescue of an earlier state.
 fn leave_given_up(
     names: &[String],
@@ -323,7 +324,7 @@ fn leave_given_up(
     if projects.is_empty() {
         return;
     }
-    // If the roster cannot be read, everything is restored.
+    // If the host list cannot be read, everything is restored.
     let seen = health::glance(repository, "", list).ok().zip(health::knowledge(context, false).ok());
     let roster = seen.map(|(seen, knowledge)| knowledge.roster(&seen)).unwrap_or_default();
     let has_ended = |entry: &Entry| {

@@ -17,7 +17,7 @@ use crate::rescue::ask::Asked;
 /// A snapshot that cannot be restored, with the reason.
 pub type Damaged = (Snapshot, String);
 
-/// Removes unrestorable snapshots from `asked`, and returns the ones that belong to the requested jobs.
+/// Removes unrestorable snapshots from the rescue's scope, and returns the ones that belong to the requested jobs.
 pub fn leave(
     asked: &mut Asked,
     context: &Context,

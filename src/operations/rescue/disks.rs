@@ -122,7 +122,7 @@ fn targets(plan: &Plan) -> String {
     disks.collect::<Vec<_>>().join("; ")
 }
 
-/// A plan's messages speak of its file, and a rescue has options instead.
+/// Rewrites errors that refer to plan file keys, so that they name the rescue's options instead.
 fn with_hint(error: RescueError) -> Failure {
     match &error {
         RescueError::Plan(PlanError::Refused { disk, why }) if why.contains("`wipe = true`") => {

@@ -203,7 +203,7 @@ pub fn prepare(
     Ok(hosts)
 }
 
-/// What the machine of `jobs` had at its last backup, and no job has saved.
+/// Data that the machine of `jobs` had at its last backup, but that no job covered.
 pub fn not_backed_up(jobs: &[Job<'_>], root: &Path) -> Vec<String> {
     let states = jobs.iter().flat_map(|job| &job.newest.attachments).filter(|one| one.kind == KIND_SYSTEM);
     match states.max_by_key(|state| state.time) {
@@ -303,7 +303,7 @@ pub fn record(rescue: &Rescue, hosts: Vec<Host>, context: &Context, indexed: &In
     let mut rehearsals: Vec<Rehearsal> = hosts.into_iter().flat_map(|host| host.jobs).collect();
     for one in &mut rehearsals {
         let wanted = objectives(context, one.job.as_deref());
-        // Whoever goes back in time wants older data.
+        // With `--before`, the user wants older data, so the RPO does not apply.
         one.rpo_wanted_seconds =
             wanted.rpo.filter(|_| rescue.before.is_none()).map(|wanted| wanted.as_secs());
         one.rto_wanted_seconds = wanted.rto.map(|wanted| wanted.as_secs());

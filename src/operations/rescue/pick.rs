@@ -1,4 +1,5 @@
-//! `rescue --to-disk ask`: lets the user pick the new disks and cards. Only an empty disk is ever proposed.
+//! `rescue --to-disk ask`: lets the user pick the new disks and network interfaces. Only an empty disk is ever
+//! proposed.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +21,7 @@ use recovery::rescue::disks::mapping;
 
 const NONE: &str = "none";
 
-/// Asks until the answer is `usual` or one of `others`.
+/// Asks until the answer is the default or one of `others`.
 fn one_of(question: &str, usual: &str, others: &[&str], context: &Context) -> Result<String, Failure> {
     loop {
         let prompt = format!("{} (Enter: {usual})? ", escape::text(question));
@@ -48,7 +49,8 @@ fn points<'a>(storage: &'a Storage, key: &str) -> BTreeSet<&'a str> {
         .collect()
 }
 
-/// Lists this machine's disks but the rescue stick, and returns those that can be written to, each with whether it is empty.
+/// Lists this machine's disks except the boot USB drive, and returns those that can be written to, each with whether it
+/// is empty.
 fn offer(context: &Context) -> Result<Vec<(Disk, bool)>, Failure> {
     let (mut table, mut free) = (Table::of("DISK  #SIZE  MODEL  SERIAL  HOLDS"), Vec::new());
     for disk in disk::disks()?.into_iter().filter(|disk| !disk.is_read_only && !is_image(disk.path.as_ref()))
@@ -101,7 +103,8 @@ pub fn disks(state: &SystemState, context: &Context) -> Result<Vec<DiskFile>, Fa
     Ok(mapping::of(state, &named, None, true)?)
 }
 
-/// Adds to `chosen`, if several cards have a cable: not each is known to be on its network.
+/// Prompts for interface mappings and adds them to `chosen` if several interfaces have a link, since the right one is
+/// then uncertain.
 pub fn cards(
     state: &SystemState,
     here: &[Card],

@@ -76,7 +76,8 @@ pub fn plan(target: &str, hosts: &[Host], plans: &[&Plan], context: &Context) ->
     output.text(&text).map(drop)
 }
 
-/// Prints the old machine against the new one. No cell is shortened: a rescue's console is narrow, and every digit counts.
+/// Prints the old and new hardware side by side. No cell is shortened: a rescue's console is narrow, and every digit
+/// counts.
 pub fn hardware(comparison: &Comparison, context: &Context) -> Result<(), Failure> {
     let mut table = Table::of("PART  OLD  NEW");
     comparison

@@ -1,7 +1,8 @@
 //! Offers the last snapshot in which a project was healthy, if its newest one is not.
 //!
-//! A scheduled backup may run between a bad upgrade and the moment when somebody notices. `--replace` would then destroy the
-//! present data only to restore the same fault. The earlier snapshot is not taken unasked, because it has older data.
+//! A scheduled backup may run between a bad upgrade and the moment when somebody notices. `--replace` would then
+//! destroy the present data only to restore the same fault. The earlier snapshot is not chosen automatically, because
+//! it has older data.
 
 use context::Context;
 use context::exit::Failure;
@@ -14,9 +15,9 @@ use engine::text::{escape, format};
 use machine::container::record::{FAULTS, IMAGES, KIND};
 use recovery::rescue::whole::name_of;
 
-/// The store's clock, by which `--before` judges, may be this far ahead.
+/// The store's clock, which `--before` relies on, may be this far ahead.
 const CLOCK_AHEAD_MAX_SECONDS: i64 = 300;
-/// An older upgrade is hardly the one that somebody wants to undo.
+/// The user is unlikely to want to undo an upgrade older than this.
 const UPGRADE_AGE_MAX_SECONDS: i64 = 7 * 24 * 60 * 60;
 
 /// Warns of each of the `newest` snapshots whose project was broken. Fails if the rescue `replaces` what is here.
@@ -97,7 +98,7 @@ fn last_before_upgrade(images: &[Vec<&str>], faults: &[Vec<&str>]) -> Option<usi
         .rposition(|(own, faults)| own.iter().any(differs) && faults.iter().all(is_lasting))
 }
 
-/// The position of the last snapshot in which a service was well that is broken in the newest.
+/// The position of the last snapshot in which a service that is now broken was healthy.
 fn last_with_fewer(faults: &[Vec<&str>]) -> Option<usize> {
     let newest = faults.last()?;
     faults.iter().rposition(|own| newest.iter().any(|new| own.iter().all(|old| service(old) != service(new))))
@@ -111,7 +112,8 @@ fn last_healthy(faults: &[Vec<&str>]) -> Option<usize> {
     faults.iter().rposition(|own| own.iter().all(is_lasting)).filter(|at| at + 1 < faults.len())
 }
 
-/// A time for `--before` that chooses `wanted`, and not the snapshot `next` after it. A typed second means its end.
+/// A time for `--before` that chooses `wanted`, and not the snapshot `next` after it. A time given in seconds includes
+/// that whole second.
 fn time_between(wanted: &Snapshot, next: &Snapshot) -> Timestamp {
     let latest = (next.time.seconds - 1).min(wanted.finished.seconds + CLOCK_AHEAD_MAX_SECONDS);
     Timestamp { seconds: latest.max(wanted.finished.seconds), nanos: 0 }

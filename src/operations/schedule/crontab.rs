@@ -15,7 +15,7 @@ pub struct Crontab {
 }
 
 impl Crontab {
-    /// Fails unless it is known what the crontab has, for writing replaces all of it.
+    /// Fails if the crontab's contents cannot be determined, because writing replaces all of it.
     pub fn read() -> Result<Self, Failure> {
         let why = match Command::new("crontab").arg("-l").env("LC_ALL", "C").output() {
             Ok(listed) if listed.status.success() => return Ok(Self::parse(&listed.stdout)),
@@ -23,7 +23,7 @@ impl Crontab {
             Err(error) if error.kind() == io::ErrorKind::NotFound => "cron is not installed".into(),
             Err(error) => error.to_string(),
         };
-        // The second is BusyBox's way to say so.
+        // There is no crontab yet; the second message is BusyBox's.
         if why.contains("no crontab for")
             || why.contains("can't open") && why.ends_with("No such file or directory")
         {
@@ -34,7 +34,7 @@ impl Crontab {
 
     fn parse(text: &[u8]) -> Self {
         let mut lines: Vec<(Option<String>, Vec<u8>)> = Vec::new();
-        // The comments and variables since the last mark, which belong to the task that follows.
+        // The comments and variables since the last marker line, which belong to the task that follows.
         let mut head: Vec<usize> = Vec::new();
         for (at, bytes) in text.split_inclusive(|byte| *byte == b'\n').enumerate() {
             let line = String::from_utf8_lossy(bytes);

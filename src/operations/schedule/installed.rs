@@ -1,7 +1,7 @@
 //! Remembers which tasks were installed on this machine, so that a deleted timer or cron line is noticed.
 //!
-//! Each task has an empty file in the state directory, which only `schedule remove` and `schedule install`
-//! delete. Errors are ignored: every scheduled run notes the tasks again.
+//! Each task has an empty file in the state directory, which only `schedule remove` and `schedule install` delete.
+//! Errors are ignored: every scheduled run records the tasks again.
 
 use std::fs;
 use std::path::PathBuf;

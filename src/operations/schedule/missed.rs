@@ -1,4 +1,4 @@
-//! Makes up for what the machine has missed while it was off or asleep.
+//! Starts the runs that the machine missed while it was off or asleep.
 //!
 //! systemd starts a missed run by itself, but counts one that a shutdown has cut off as done. cron does neither.
 
@@ -14,10 +14,10 @@ use support::schedule::files::{Scheduler, Task};
 
 use crate::schedule::place::Place;
 
-/// A run that will be overdue within this time has missed its turn, even with the longest random delay.
+/// A run that will be overdue within this time was missed, even with the longest random delay.
 const JITTER_SECONDS: i64 = 90 * 60;
 
-/// The runs of this machine's tasks, and its returns.
+/// The past runs of this machine's tasks, and when the machine booted or resumed.
 pub(super) struct History {
     records: Vec<Record>,
     pub awake: Awake,
@@ -50,14 +50,14 @@ impl History {
         self.now.seconds - done.seconds - task.calendar.overdue_hours() as i64 * 3600
     }
 
-    /// Whether `task` is a backup that is behind, and has the time after a return to catch up.
+    /// Whether `task` is a backup that is overdue, but still within the grace period after a boot or resume.
     pub fn is_catching_up(&self, task: &Task, context: &Context) -> bool {
         let Some((job, state)) = task.job().zip(context.state_dir().ok()) else { return false };
         let (lag, is_running) = (self.lag_seconds(task), Records::open(&state).is_running("backup", job));
         lag > 0 && self.awake.excuses(self.now.seconds - lag, is_running, self.now)
     }
 
-    /// Starts `task` in the background, if its scheduler will not make up for it.
+    /// Starts `task` in the background, if it was missed and its scheduler will not start it.
     pub fn make_up(&self, task: &Task, place: &Place, context: &Context) -> Result<(), Failure> {
         let last = self.of(task).filter_map(|record| record.last.as_ref()).max_by_key(|last| last.began);
         let is_owed = last.is_some_and(|last| last.figures.is_cut_off)

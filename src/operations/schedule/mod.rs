@@ -1,6 +1,6 @@
 //! Puts the configuration's schedule into systemd or cron, watches it there, and starts its tasks.
 //!
-//! `schedule`, far below, has the calendars and the text of the units.
+//! `schedule`, in a lower layer, has the calendars and the text of the units.
 
 pub mod crontab;
 pub mod install;
@@ -106,7 +106,7 @@ fn lingers() -> bool {
     environment::named("USER").is_some_and(|user| Path::new("/var/lib/systemd/linger").join(user).exists())
 }
 
-/// Replaces what `problems` say of the configured tasks by what the scheduler says now.
+/// Updates the `problems` of the configured tasks with the scheduler's current state.
 pub fn refresh(problems: &mut Vec<Problem>, context: &Context) {
     if let Some((inactive, _)) = inactive_and_active(context) {
         problems.retain(|one| one.kind != Kind::ScheduleInactive || one.occasion.is_some());
@@ -123,7 +123,7 @@ pub fn not_checked(context: &Context) -> Option<CheckRecord> {
     is_unknown.then(|| CheckRecord::optional("whether the scheduled tasks will start", result))
 }
 
-/// Enters each installed task that will not start in the list of problems, and takes the other tasks off it.
+/// Raises an alarm for each installed task that will not start, and resolves the alarms of the others.
 pub fn watch(context: &Context) -> Option<Problem> {
     let (inactive, active) = inactive_and_active(context)?;
     inactive.iter().for_each(|task| raise(task, context));

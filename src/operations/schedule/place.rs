@@ -160,8 +160,8 @@ impl Place {
         })
     }
 
-    /// Whether the task writes into a directory that other users own or share. A disk that is away changes
-    /// nothing in that.
+    /// Whether the task writes into a directory that other users own or share. The result is the same while the disk is
+    /// unmounted.
     fn is_guest(&self, task: &Task, own: [&PathBuf; 2], context: &Context) -> bool {
         let Rights::Files(dirs) = &task.rights else { return false };
         let unit = self.dir.join(format!("lifeboat-{}.service", task.name));
@@ -193,7 +193,7 @@ impl Place {
         self.is_live && installed::has(&task.name, context) && !self.has(task, context)
     }
 
-    /// Notes which of the `tasks` are installed, so that their loss is noticed.
+    /// Records which of the `tasks` are installed, so that their deletion is detected.
     pub fn remember<'t>(&self, tasks: impl Iterator<Item = &'t Task>, context: &Context) {
         if self.is_live && self.expect_ours(context).is_ok() {
             let new = tasks.filter(|task| !installed::has(&task.name, context) && self.has(task, context));

@@ -1,4 +1,5 @@
-//! What a timer does: starts its task, unless the battery, the network or a missing disk says to wait.
+//! What a timer does: starts its task, unless it must be deferred because of the battery, the network or a missing
+//! disk.
 
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -72,7 +73,7 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
                 .unwrap_or_else(|failure| context.output.warning(failure.message()));
         }
     } else if task.words[0] == "drill" && all.iter().any(|other| history.is_catching_up(other, context)) {
-        // It would find the data too old.
+        // The drill would report the last backup as too old.
         return postpone(&task, "a missed backup comes first", &history, context);
     } else if task.words[0] == "drill" && is_behind(&choice, context) {
         return postpone(&task, "this disk has had no backup since it was connected", &history, context);

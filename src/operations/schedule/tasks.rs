@@ -71,8 +71,8 @@ pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
             )?);
         }
     }
-    // Schedule `watch` too, because a task that never starts cannot report its own failure. Without a channel
-    // it still keeps the view of other hosts fresh, for monitors, and continues what a laptop's shutdown has cut off.
+    // Schedule `watch` too, because a task that never starts cannot report its own failure. Without a channel it still
+    // keeps the view of other hosts fresh, for monitors, and restarts runs that a laptop's shutdown interrupted.
     let has_others = || {
         let knowledge = health::knowledge(context, false);
         knowledge.is_ok_and(|knowledge| names.iter().any(|name| health::has_others(&knowledge, name)))
@@ -146,7 +146,8 @@ fn upkeep(
     found
 }
 
-/// The task that boots this host. It keeps away from the hours of the other drill, for only one runs at a time.
+/// The boot drill of this host. It is scheduled at a different hour from the other drill, because only one can run at a
+/// time.
 fn boot_drill(jobs: &[Job<'_>], context: &Context) -> Option<(&'static str, Vec<String>, String)> {
     let (every, host) = jobs.iter().filter_map(|(_, job)| Some((job.boot_every?, job.host.clone()))).min()?;
     let words = vec!["drill".into(), "--boot".into(), host.unwrap_or_else(|| choosing::host(context))];
@@ -174,7 +175,7 @@ fn task(
 ) -> Result<Task, Failure> {
     let settings = context.settings()?;
     let of = &settings.repository[repository];
-    // Configured programs may do anything, so they need full system rights.
+    // Configured programs may do anything, so they need full system privileges.
     let has_program = of.passphrase_command.is_some()
         || settings.channel.values().any(|channel| !channel.program.is_empty());
     let rights = if needs_system || has_program {

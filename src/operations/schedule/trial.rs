@@ -1,6 +1,7 @@
 //! Runs the scheduled backups now, as their scheduler will: without this shell's variables, agent and terminal.
 //!
-//! systemd starts the installed service itself. cron cannot be asked to, so its environment is made here.
+//! systemd starts the installed service itself. cron cannot start a job on demand, so its environment is reproduced
+//! here.
 
 use config::environment;
 use context::exit::Failure;
@@ -15,7 +16,7 @@ use crate::schedule::place::Place;
 use crate::schedule::tasks::tasks;
 use crate::schedule::{Request, lingers};
 
-/// How the scheduled backups fared; the worst comes last.
+/// The result of the trial runs, from best to worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Trial {
     Complete,
@@ -76,7 +77,7 @@ fn as_cron(place: &Place, task: &Task, context: &Context) -> Result<(Ending, Str
     let installation = place.installation(task, context)?;
     let command = task.cron_command(&installation).replace("\\%", "%");
     let mut run = Invocation::new("/bin/sh", ["-c", &format!("exec {command}")]).variable("PATH", CRON_PATH);
-    // cron sets the first itself; the second only forbids something.
+    // Two variables are kept: cron sets `LOGNAME` itself, and `AWS_EC2_METADATA_DISABLED` only turns off a lookup.
     let names = environment::names();
     run.environment
         .without

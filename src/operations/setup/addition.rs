@@ -1,6 +1,6 @@
-//! Adds to a configuration that `setup` has written the projects, servers and disks that have appeared since.
+//! Extends a configuration written by `setup` with projects, servers and disks that have appeared since.
 //!
-//! Text is only inserted, so whatever people have changed stays. No job that exists begins to pause.
+//! Text is only inserted, so manual edits are kept. Pausing is never enabled for an existing job.
 
 use std::path::{Path, PathBuf};
 
@@ -72,7 +72,7 @@ impl Addition {
     }
 }
 
-/// The mounted file systems that the job of the whole machine passes over, and that no other job saves.
+/// The mounted file systems that the whole-machine job skips, and that no other job saves.
 fn new_disks(jobs: &Jobs, inventory: &Inventory, url: &str, context: &Context) -> Disks {
     let Some(job) = jobs.jobs.iter().find(|job| job.name == FILES && job.files.is_whole()) else {
         return Disks::default();

@@ -36,7 +36,7 @@ use crate::status::inventory::jobs;
 /// The answer that stands for the whole machine.
 const MACHINE: &str = "machine";
 const USUAL_SCHEDULE: &str = "daily 02:17";
-/// A week away, with both weekends.
+/// The RPO of a laptop: it may be offline for a week and both weekends.
 const LAPTOP_RPO_HOURS: u64 = 12 * 24;
 pub const NEVER: &str = "never";
 
@@ -46,7 +46,7 @@ pub struct Answers {
     pub url: String,
     pub key: OwnKey,
     pub rights: Rights,
-    /// More lines for `[repository.main]`, from the file for joining.
+    /// More lines for `[repository.main]`, from the join file.
     joined: String,
     pub sources: Vec<PathBuf>,
 
@@ -288,7 +288,7 @@ impl Answers {
         };
         text.push_str(&self.proposal.text);
         let rpo = self.rpo().map(|rpo| format!("rpo = \"{rpo}\"\n")).unwrap_or_default();
-        // Only reading finds a bad sector while parity can still mend it. A bucket charges for that.
+        // Only reading finds a bad sector while parity can still repair it. A bucket charges for that.
         let reading = if Scheme::of(&self.url).is_bucket() { "" } else { "verified_within = \"90d\"\n" };
         let every = if self.is_laptop { "check_every = \"30d\"\n" } else { "check_every = \"7d\"\n" };
         let checks = line(Role::Maintainer, every).to_owned() + line(Role::Restorer, reading);

@@ -1,4 +1,5 @@
-//! The files with which a server archives: a key, the repository's address, its access keys, and the script.
+//! The files that a PostgreSQL server needs to archive WAL: a key, the repository's address, its access keys, and the
+//! script.
 
 use std::fs::File;
 use std::os::unix::fs::MetadataExt as _;
@@ -37,7 +38,7 @@ use engine::sys::quote;
 use engine::text::escape;
 use zeroize::Zeroizing;
 
-/// In a container: this program, its loader, and the certificates of this machine's authorities.
+/// In a container: this program, its loader, and this machine's CA certificates.
 const PROGRAM: &str = "program";
 const LOADER: &str = "loader";
 const AUTHORITIES: &str = "authorities.pem";
@@ -208,7 +209,7 @@ pub(super) fn credentials(
 }
 
 pub(super) fn configuration(choice: &RepositoryChoice, layout: &Layout) -> String {
-    // A string of JSON is one of TOML too.
+    // A JSON string is also a valid TOML string.
     let quoted = |text: &str| serde_json::Value::from(text).to_string();
     let url = |url: &str| address_line(&address(url, layout).unwrap_or_default());
     let mut text = format!("[repository.archive]\n{}", url(&choice.url));
@@ -233,7 +234,7 @@ pub(super) fn script(writer: &str, command: &str, has_credentials: bool, context
     text += "case $0 in /*) own=${0%/*} ;; *) own=$PWD/${0%/*} ;; esac\n";
     let own = "\"$own\"";
     text.extend(has_credentials.then(|| format!("export AWS_SHARED_CREDENTIALS_FILE={own}/credentials\n")));
-    // Base backups leave out what is named like temporary files, and would stumble over receipts that go.
+    // Base backups skip `pgsql_tmp`. Elsewhere, receipts that are deleted during a base backup would disturb it.
     text + &format!(
         "{command} --config {own}/{ADDRESSES} --repo archive --key {own}/{KEY} \\\n  \
          --state-dir {own}/pgsql_tmp --cache-dir {own}/pgsql_tmp \"$@\"\n"
@@ -244,7 +245,7 @@ pub fn failed(error: ContributeError) -> Failure {
     Failure::of(ErrorKind::Failed, &error)
 }
 
-/// Opens the repository with the contents of a key slot that are in `file` as they are.
+/// Opens the repository with the unencrypted key slot contents in `file`.
 pub fn unlocked(
     file: &Path,
     configured: Configured,

@@ -1,5 +1,5 @@
-//! Saves the shell's S3 settings, because scheduled runs and kits do not inherit environment variables, and tries what
-//! the access key may do.
+//! Saves the shell's S3 settings, because scheduled runs and kits do not inherit environment variables, and probes the
+//! access key's permissions.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -107,7 +107,7 @@ pub fn expect_access(context: &Context) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Finds out what a thief could do with this machine's access keys, for `status`.
+/// Finds out what an attacker could do with this machine's access keys, for `status`.
 pub fn try_rights(context: &Context) -> Result<(), Failure> {
     for (name, _) in key::in_use(context.settings()?) {
         let choice = context.other_repository(name, &OtherKeys::default())?;

@@ -1,7 +1,7 @@
 //! The first restore: restores some files of each job, and compares them with their sources.
 //!
-//! A complete restore could take days; `lifeboat drill` rehearses that. Small files are restored whole. Of a few
-//! large ones only the beginning is read, because one may be larger than the temporary directory.
+//! A complete restore could take days; `lifeboat drill` tests that. Small files are restored whole. Of a few large ones
+//! only the beginning is read, because one may be larger than the temporary directory.
 
 use std::ffi::OsString;
 use std::fs::{self, File};

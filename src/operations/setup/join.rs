@@ -1,4 +1,4 @@
-//! Sets up a host of a fleet: from the file of `host add`, or with a key of fewer rights than a restorer's.
+//! Sets up a host of a fleet: from the file of `host add`, or with a key that has fewer permissions than a restorer's.
 
 use std::path::{Path, PathBuf};
 
@@ -32,7 +32,7 @@ pub struct Rights {
 }
 
 impl Rights {
-    /// Those of the key that makes a repository.
+    /// The permissions of the key that creates a repository.
     pub const ALL: Self = Self { role: Role::Restorer, host: None };
 
     fn of(keyring: &Keyring) -> Self {
@@ -56,17 +56,17 @@ fn choice(url: &str, key: &OwnKey, context: &Context) -> Result<RepositoryChoice
     })
 }
 
-/// The rights that `key` has in the repository at `url`, or will have once both are made.
+/// The permissions that `key` has in the repository at `url`, or will have once both are made.
 pub fn rights(url: &str, key: &OwnKey, context: &Context) -> Result<Rights, Failure> {
     let choice = choice(url, key, context)?;
-    // The search for missing steps reports what is wrong with the place.
+    // The search for missing steps reports what is wrong with the location.
     if !key.path().exists() || !matches!(opening::in_use(context, &choice), Ok((_, Ok(_)))) {
         return Ok(Rights::ALL);
     }
     Ok(Rights::of(opening::chosen(context, &choice, Role::Restorer)?.keyring()))
 }
 
-/// The rights of the invited host. Fails unless the repository at `url` is the right one, and its key opens it.
+/// The permissions of the invited host. Fails unless the repository at `url` is the right one, and its key opens it.
 pub fn admitted(
     invitation: &Invitation,
     url: &str,

@@ -66,7 +66,8 @@ pub fn missing(
     } else if key.key_inside {
         words.push("--key-inside".into());
     } else if has_new || !has_passphrase(answers, context)? {
-        // The last kit was carried away, or none is wanted. That must not keep new data from their backups.
+        // The last kit was moved off the machine, or none is wanted. That must not prevent new data from being backed
+        // up.
         let was_set_up = Told::read(context).is_some() || context.state_dir()?.join(RECOVERED).exists();
         let is_repeated = will_change || answers.is_none() && last.is_none() && was_set_up;
         if is_repeated && request.yes && !has_new && request.kit.is_none() {
@@ -92,12 +93,12 @@ fn place_apart(answers: Option<&Answers>, context: &Context) -> Result<Option<Pa
     Ok(Some(home.map_or_else(|| shelter(context), Ok)?.join(name)))
 }
 
-/// The kit's directory where all others are backed up.
+/// The directory for the kit if both the working and the home directory are inside a source.
 fn shelter(context: &Context) -> Result<PathBuf, Failure> {
     Ok(context.state_dir()?.join("take-away"))
 }
 
-/// Makes that directory, if the command `words` writes there, and excludes it from every backup.
+/// Makes that directory, if the given command writes there, and excludes it from every backup.
 pub fn prepare_place(words: &[OsString], context: &Context) -> Result<(), Failure> {
     let shelter = shelter(context)?;
     if words.iter().any(|word| Path::new(word).starts_with(&shelter)) {

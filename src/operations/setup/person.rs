@@ -1,4 +1,4 @@
-//! Asks the person at the terminal, and understands who is to be notified.
+//! Prompts for setup answers, and parses the notification target.
 
 use context::Context;
 use context::exit::Failure;
@@ -29,7 +29,7 @@ impl Recipients {
     }
 }
 
-/// The person at the terminal.
+/// Prompts at the terminal, or uses the defaults with `--yes`.
 pub struct Person<'a> {
     pub is_absent: bool,
     pub context: &'a Context,

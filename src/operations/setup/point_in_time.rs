@@ -1,4 +1,5 @@
-//! The step that makes this machine's PostgreSQL servers archive their WAL, as `lifeboat wal setup` asks a person to.
+//! The step that makes this machine's PostgreSQL servers archive their WAL, including the manual steps that `lifeboat
+//! wal setup` asks for.
 
 use std::ffi::OsString;
 use std::os::unix::fs::MetadataExt as _;

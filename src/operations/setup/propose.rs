@@ -30,7 +30,7 @@ pub const FILES: &str = "files";
 const LARGE_CLUSTER_BYTES: u64 = 10 << 30;
 const USUAL_WINDOW: &str = "14d";
 
-/// Tables that follow those of a configuration.
+/// TOML tables to append to a configuration.
 #[derive(Default)]
 pub struct Proposal {
     pub text: String,
@@ -134,7 +134,7 @@ impl Basis<'_> {
         Ok(!["n", "no"].contains(&typed.to_ascii_lowercase().as_str()))
     }
 
-    /// A project that does not run may have been given up, and a rescue would start it.
+    /// A stopped project may have been abandoned, and a rescue would start it.
     fn can_save(&self, record: &Record) -> bool {
         let is_readable = |path: &PathBuf| !path.is_dir() && path.exists() || path.read_dir().is_ok();
         !record.is_stopped() && (self.context.environment.is_root || record.paths.iter().all(is_readable))
@@ -149,7 +149,7 @@ impl Basis<'_> {
         names.find(|name| !is_taken(name)).unwrap_or(plain)
     }
 
-    /// The job `name` for the project `record`, with a dump of each of its SQL servers that lets us in.
+    /// The job `name` for the project `record`, with a dump of each of its SQL servers that accepts a login.
     fn project(&self, name: &str, record: &Record) -> Result<String, Failure> {
         let mut excludes = ExcludeArgs {
             exclude_caches: true,
@@ -180,7 +180,7 @@ impl Basis<'_> {
         for holder in &self.inventory.holders {
             let Holder::Server(running) = holder else { continue };
             let is_own = project_of(running, self.inventory).is_some_and(|own| own.name == record.name);
-            // The files have the others, unless the container has no volume for them.
+            // Other engines are covered by the project's files, unless the container has no volume for their data.
             if is_own && (Family::of_engine(running.engine).is_some() || running.directory.is_none()) {
                 text.extend(reached(running).map(|running| database(name, &running, None, &mut names)));
             }
@@ -213,7 +213,7 @@ impl Basis<'_> {
         Ok(["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()).then_some(USUAL_WINDOW))
     }
 
-    /// `running` with a user whom it lets in, if it is to be dumped.
+    /// `running` with a user that can log in, if it is to be dumped.
     fn to_dump(&self, holder: &Holder, running: &Running) -> Result<Option<Running>, Failure> {
         let (what, output) = (format!("the database server {}", holder.title()), &self.context.output);
         let Some(running) = reached(running) else {
@@ -284,7 +284,7 @@ fn database(job: &str, running: &Running, point_in_time: Option<&str>, names: &m
     text
 }
 
-/// One row for each holder of `inventory`; empty if there is none.
+/// One row for each data source of `inventory`; empty if there is none.
 pub fn table(jobs: &Jobs, inventory: &Inventory, context: &Context) -> String {
     let (mut table, judged) = (Table::of("HOLDS DATA  WHAT  BACKUP"), jobs.judge(inventory));
     for (holder, cover) in &judged {

@@ -23,7 +23,7 @@ use crate::setup::work::{Step, Work};
 
 /// File in the state directory, with restic's address, until the import has succeeded.
 pub const UNFINISHED: &str = "unfinished-import";
-/// Paths that restic has not saved for this long, while it saved others, were given up. Monthly jobs still count.
+/// Paths that restic has not saved for this long, while it saved others, count as abandoned. Monthly jobs still count.
 const GIVEN_UP_SECONDS: i64 = 35 * 86_400;
 /// The most paths that one warning names.
 const LISTED_MAX: usize = 10;
@@ -70,7 +70,7 @@ impl Restic {
         })
     }
 
-    /// A place beside restic's repository; `None` if that is all of a bucket, an account or a disk.
+    /// A location next to restic's repository; `None` if that takes up a whole bucket, account or disk.
     pub fn neighbour(&self) -> Option<String> {
         let (place, options) = self.url.split_at(self.url.find('?').unwrap_or(self.url.len()));
         let place = place.trim_end_matches('/');
@@ -92,7 +92,8 @@ impl Restic {
         }
     }
 
-    /// The sources and excludes of this machine's recent snapshots. `named` sources take the place of those.
+    /// The sources and excludes of this machine's recent snapshots. If sources were `named`, only the excludes are
+    /// returned.
     pub fn habits(&self, named: bool, context: &Context) -> Result<Habits, Failure> {
         let own = match self.own_snapshots(context) {
             Err(_) if named => Vec::new(),
@@ -144,7 +145,8 @@ impl Restic {
         Ok((gaps::has_sources(&recent, context)? || named) && has_files)
     }
 
-    /// Oldest first. Those of the only host count, whatever its name: restic may run with --host.
+    /// This machine's snapshots, oldest first. If there is only one host, its snapshots count whatever its name: restic
+    /// may run with --host.
     fn own_snapshots(&self, context: &Context) -> Result<Vec<&Original>, Failure> {
         let (here, all) = (own_host(context)?, &self.listing.snapshots);
         let hosts = Vec::from_iter(BTreeSet::from_iter(all.iter().map(|one| one.host.as_str())));
@@ -178,7 +180,7 @@ impl Restic {
     }
 }
 
-/// The last snapshot of each set of paths: the recent ones, and those that were given up.
+/// The last snapshot of each set of paths: the recent ones, and the abandoned ones.
 fn last_of_each<'a>(own: &[&'a Original]) -> (Vec<&'a Original>, Vec<&'a Original>) {
     let newest = own.last().map_or(0, |one| one.time.seconds);
     // Jobs with the same paths may differ in what they leave out.
@@ -186,7 +188,7 @@ fn last_of_each<'a>(own: &[&'a Original]) -> (Vec<&'a Original>, Vec<&'a Origina
     series.into_values().partition(|one| newest - one.time.seconds < GIVEN_UP_SECONDS)
 }
 
-/// restic records what a wildcard or a list stood for on that day.
+/// Warns of sources that look like an expanded wildcard or file list: restic records only the expansion.
 fn warn_of_lists(sources: &[PathBuf], context: &Context) {
     let (all, mut parents) = (BTreeSet::from_iter(sources.iter().map(PathBuf::as_path)), BTreeSet::new());
     let shared = sources.iter().filter_map(|path| {

@@ -1,4 +1,4 @@
-//! Turns the options for what to leave out and what to keep into lines of the job.
+//! Turns the options for excludes and retention into TOML lines of the job.
 
 use std::ffi::OsStr;
 

@@ -23,7 +23,7 @@ use crate::setup::archiver;
 
 /// It holds a restorer's key, so it has a name that the base backups of every program leave out.
 const DIRECTORY: &str = "pgsql_tmp.lifeboat-standby";
-/// A standby that gets no file turns to its primary. At any other status than 1 it would shut down.
+/// On status 1, a standby falls back to streaming from its primary. Other failure statuses could shut it down.
 const ON_FAILURE: &str = "|| exit 1";
 
 /// Writes the files into the data directory `data`, and tries them under its account. Returns what to tell the user.
@@ -67,7 +67,7 @@ fn append(path: &Path, contents: &[u8]) -> io::Result<()> {
     file.write_all(contents).and_then(|()| file.sync_all())
 }
 
-/// The first timeline has no history, which the command can only know if it has opened the repository.
+/// Fetches the history file of timeline 1, which never exists: status 1 shows that the repository could be opened.
 fn try_as(owner: Owner, data: &Path, context: &Context) -> Result<(), Failure> {
     let script = format!("sh {DIRECTORY}/fetch 00000001.history {DIRECTORY}/none; [ $? = 1 ]");
     let mut invocation = Invocation::shell(&script).variable("PATH", "/usr/bin:/bin");

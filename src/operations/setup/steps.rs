@@ -37,7 +37,7 @@ use crate::status::stating::has_key;
 
 /// Marker file in the state directory, written once a test message has been delivered.
 const FIRST_MESSAGE: &str = "first-message";
-/// Marker file in the state directory, while the schedule has yet to prove itself.
+/// Marker file in the state directory, present until the schedule has been tested.
 const UNTRIED: &str = "untried-schedule";
 /// Exit statuses of a backup that is usable but incomplete.
 const IN_PART: [i32; 2] = [3, 6];
@@ -114,7 +114,7 @@ pub fn missing(
     {
         planned.extend((!planned.iter().any(|known| known == job)).then(|| job.to_owned()));
     }
-    // A restart is left to a person who has not asked for one.
+    // Restart a server only if the user asked for point-in-time recovery, or after a recovery.
     let may_restart = request.point_in_time.is_some() || state.join(RECOVERED).exists();
     for job in planned {
         let has_log =

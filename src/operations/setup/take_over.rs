@@ -1,4 +1,4 @@
-//! Makes a machine onto which a host was rescued take that host's place: its name, its program and its backups.
+//! After a rescue, makes this machine take over from the lost host: its name, its program and its backups.
 //!
 //! It is a step of its own, because the original may be alive, as when somebody tries a rescue on a spare machine.
 
@@ -76,7 +76,7 @@ fn lend_key(setup: &mut Invocation, context: &Context) {
     setup.environment.without.retain(|name| name == "LIFEBOAT_REPO");
 }
 
-/// Root renames the machine. Somebody else only gives their backups that name.
+/// As root, renames the machine. Otherwise only sets the host name for backups.
 fn take_name(lost: &Snapshot, context: &Context) -> Result<(), Failure> {
     // The system's state has the name as the machine spelled it.
     let spelled =
@@ -104,7 +104,8 @@ fn take_name(lost: &Snapshot, context: &Context) -> Result<(), Failure> {
     Ok(atomic_write(&path, text.as_bytes())?)
 }
 
-/// The program that the timers are to run. That of a kit is installed, unless the rescue has brought one back.
+/// The program that the timers are to run. When running from a kit, installs the kit's binary unless the rescue has
+/// restored one.
 fn installed_program(context: &Context) -> Result<PathBuf, Failure> {
     let own = environment::own_program()?;
     if !own.with_file_name(kit::MANIFEST).exists() {

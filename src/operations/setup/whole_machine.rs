@@ -20,7 +20,7 @@ use machine::rebuild::bare_metal::obstacle_of_root;
 use crate::inventory::Inventory;
 use crate::setup::rules;
 
-/// What is only of use until the next boot.
+/// Temporary files, which need not survive a reboot.
 const PASSING: [&str; 3] = ["/tmp/*", "/var/tmp/*", "/run/*"];
 /// Downloaded packages. The rest of /var/cache stays: debconf keeps its answers there, and services need their folders.
 const PACKAGES: [(&str, &str); 4] = [
@@ -82,7 +82,8 @@ pub fn check_root(storage: &Storage) -> Option<CheckRecord> {
     Some(CheckRecord::optional("whether this machine can be rebuilt on empty disks", result))
 }
 
-/// Whether the job saves the system's state. Somebody who has only named paths does not want partial backups for its sake.
+/// Whether the job saves the system's state. If the user has only named paths, it is omitted where it would make
+/// backups partial.
 pub fn saves_state(is_whole: bool, inventory: &Inventory, context: &Context) -> bool {
     let is_root = context.environment.is_root;
     if is_root && !is_whole && lacks_disks(&inventory.storage, Path::new("/")) {
@@ -102,7 +103,7 @@ pub struct Disks {
 }
 
 impl Disks {
-    /// Decides about the mount points of `fates` that `rules` do not name, for a repository at `url`.
+    /// Classifies the given mount points that `rules` do not match, for a repository at `url`.
     pub fn sort(
         fates: BTreeMap<String, Fate>,
         rules: &Rules,
@@ -119,7 +120,7 @@ impl Disks {
         };
         for (point, fate) in fates {
             let path = Path::new(&point);
-            // A disk that is only plugged in, or is there for the backups, is no part of the machine.
+            // A disk that is only plugged in, or is there for the backups, is not part of the machine.
             let is_listed = storage.fstab.iter().any(|entry| entry.target == point)
                 || storage.mounts.iter().any(|mount| mount.target == point && mount.fs_type == "zfs");
             let is_apart = ["/mnt", "/media", "/run/media"].iter().any(|place| path.starts_with(place))

@@ -1,4 +1,4 @@
-//! Brings the channels into line with the list of open problems: raises what is on it, and ends what is not.
+//! Reconciles notifications with the list of open problems: raises alarms for listed problems, and resolves the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,12 +18,13 @@ pub struct Channels<'a> {
     context: &'a Context,
     notifications: &'a Notifications,
     notifier: Notifier<'a>,
-    /// What they have been told, by key.
+    /// The open outbox entries, by problem key.
     told: BTreeMap<String, Entry>,
 }
 
 impl<'a> Channels<'a> {
-    /// Call this before the list is made. Then a run that ends in between is not contradicted.
+    /// Call this before computing the health report, so that an alarm from a run that ends in between is not wrongly
+    /// resolved.
     pub fn open(context: &'a Context, notifications: &'a Notifications) -> Result<Self, Failure> {
         let notifier = notifications.notifier()?;
         let open = notifier.outbox.list()?.entries.into_iter().filter(Entry::is_open);
@@ -39,7 +40,7 @@ impl<'a> Channels<'a> {
         health.problems.iter().try_for_each(|problem| self.raise(problem).map(drop))?;
         let listed: BTreeSet<&String> =
             health.problems.iter().flat_map(|one| &one.alarms).map(|one| &one.event.key).collect();
-        // An earlier release has not entered the failures of its runs in the list, so only the next run can end them.
+        // Earlier releases did not add failed runs to the list, so only the next run can resolve their alarms.
         let is_own = |entry: &&Entry| {
             entry.origin == self.notifier.origin || entry.origin.is_empty() && entry.event.began.is_none()
         };

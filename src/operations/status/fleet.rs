@@ -1,5 +1,5 @@
-//! The configuration's part in the roster: which repositories this machine watches, and its policies for
-//! other hosts.
+//! The configuration's input to the host list: which repositories this machine watches, and its policies for other
+//! hosts.
 
 use std::collections::BTreeSet;
 
@@ -16,8 +16,8 @@ pub fn is_at(settings: &Settings, name: Option<&str>, choice: &RepositoryChoice)
     choice.name.as_deref() == name || own.url == choice.url || place::is_same(&own.url, &choice.url)
 }
 
-/// The title under which records speak of the configured repository `name`. An option or a variable changes
-/// it only by naming the same place.
+/// The title that records use for the configured repository `name`. An option or variable changes the title only if it
+/// names the same location.
 pub fn title_of(context: &Context, name: Option<&str>) -> Result<String, Failure> {
     let job = JobSettings { repository: name.map(str::to_owned), ..JobSettings::default() };
     let settings = context.settings()?;
@@ -57,8 +57,8 @@ pub fn policies(context: &Context) -> Result<Vec<Policy>, Failure> {
     Ok(policies)
 }
 
-/// The titles of the repositories that `watch` queries: those of jobs and fleets, and the default one. Others
-/// hold copies, and may well be away.
+/// The titles of the repositories that `watch` queries: those of jobs and fleets, and the default one. Others hold
+/// copies, and may be offline.
 pub fn watched(context: &Context) -> Result<Vec<String>, Failure> {
     let (settings, any) = (context.settings()?, JobSettings::default());
     let of_jobs = settings.job.values().chain([&any]).map(|job| settings.repository_of(job));

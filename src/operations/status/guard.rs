@@ -1,4 +1,5 @@
-//! What keeps a thief of this machine from destroying its backups. A bucket is believed only as far as `setup` has tried it.
+//! Determines what prevents an attacker on this machine from destroying its backups. A bucket's protection counts only
+//! if `setup` has tested it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -20,7 +21,8 @@ use monitoring::health::exposure::Guard;
 
 const FILE: &str = "powers";
 
-/// Tries in each bucket of `choice` whether this machine's access key can replace and delete objects, and notes the result.
+/// Tests in each bucket of `choice` whether this machine's access key can replace and delete objects, and records the
+/// result.
 pub fn try_buckets(
     context: &Context,
     choice: &RepositoryChoice,
@@ -59,8 +61,8 @@ pub fn of(state: &Path, repository: &Repository) -> Option<Guard> {
     weakest_first.find(|guard| guards.contains(guard)).unwrap_or(Some(Guard::Refusal))
 }
 
-/// What the store at `location` does with a delete. `lifeboat serve` says to which roles it holds this login;
-/// a restorer's is no protection, because it can remove every key.
+/// What the store at `location` does with a delete. `lifeboat serve` reports the roles to which it restricts this
+/// login; the restorer role gives no protection, because it can remove every key.
 fn of_store(state: &Path, location: &str, server: Option<&ServerFacts>) -> Option<Guard> {
     match (server.and_then(|server| server.roles.as_ref()), Scheme::of(location)) {
         (Some(roles), _) if roles.iter().all(|role| *role == Role::Writer) => Some(Guard::Refusal),

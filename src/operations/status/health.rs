@@ -143,8 +143,8 @@ fn reported(context: &Context, state: &Path) -> Result<Vec<Reported>, Failure> {
     Ok(all)
 }
 
-/// The last answer of each repository that is in use, under the name that it has now. A title is only a
-/// spelling: one repository may have been asked under several, and a name may have come to mean another.
+/// The cached view of each repository in use, under its current name. Titles are not unique: one repository may have
+/// been queried under several, and a name may now refer to another repository.
 fn seen(context: &Context, state: &Path) -> Result<Vec<Seen>, Failure> {
     let (is_configured, in_use) = (!context.settings()?.repository.is_empty(), repositories(context)?);
     let configured = |name: &String| context.other_repository(name, &OtherKeys::default());
@@ -289,8 +289,8 @@ pub fn refresh(context: &Context) -> Result<Option<ErrorKind>, Failure> {
     Ok(silent)
 }
 
-/// The routine of `watch`: states this machine's jobs in the watched repositories, and queries them if its
-/// key allows that. Only a machine that looks after others complains of a failure: cron mails every word.
+/// The periodic work of `watch`: writes this machine's host report to the watched repositories, and queries them if its
+/// key allows that. Only a machine that monitors other hosts warns about failures, because cron mails all output.
 pub fn visit(context: &Context) -> Result<(), Failure> {
     let knowledge = knowledge(context, false)?;
     let is_watched =
@@ -298,13 +298,13 @@ pub fn visit(context: &Context) -> Result<(), Failure> {
     for choice in repositories(context)?.into_iter().filter(is_watched) {
         let title = choice.title();
         let has_others = has_others(&knowledge, &title);
-        // To look for a better slot than a writer's, a host would have to try those of all others.
+        // To find a key slot with more rights than a writer's, a host would have to try the slots of all other hosts.
         let role = if has_others { Role::Maintainer } else { Role::Writer };
         let opened = opening::chosen(context, &stating::hasty(&choice), role);
         let asked = opened.and_then(|repository| {
-            // The next backup says so if this cannot be done.
+            // If this fails, the next backup reports it.
             let _ = stating::all(context, &choice, &repository);
-            // A machine that is alone in its repository goes by its own records.
+            // A machine that is alone in its repository relies on its own records.
             let is_other = |entry: &Entry| !knowledge.is_own(entry);
             let may_ask = has_others
                 || repository.keyring().role() >= Role::Maintainer
@@ -353,13 +353,13 @@ pub fn look(repository: &Repository, title: &str) -> Result<(Seen, bool), Failur
     look_and(repository, title, |_| ())
 }
 
-/// Like [`look`], and shows the snapshots to `also`.
+/// Like [`look`], and passes the snapshots to `also`.
 fn look_and(
     repository: &Repository,
     title: &str,
     also: impl FnOnce(&[Snapshot]),
 ) -> Result<(Seen, bool), Failure> {
-    // The answer is as old as the question: a backup may end while the listing is under way.
+    // Date the view from the start of the query, because a backup may end while the listing is under way.
     let asked = SystemClock.now();
     let overview = hosts::overview(repository, asked)?;
     also(&overview.snapshots);
@@ -380,7 +380,7 @@ fn seen_in(repository: &Repository, title: &str, overview: hosts::Overview, aske
     Seen { members: overview.members, ..seen }
 }
 
-/// Like [`look`], and records the answer for `status`.
+/// Like [`look`], and caches the result for `status`.
 pub fn learn(context: &Context, repository: &Repository, title: &str) -> Result<(Seen, bool), Failure> {
     let note_logs = |snapshots: &[Snapshot]| {
         if let Err(failure) = logs::learn(context, (repository, title), Some(snapshots)) {
@@ -410,14 +410,14 @@ pub fn learn(context: &Context, repository: &Repository, title: &str) -> Result<
     rotation::note(context, (repository.client(), repository.config()), |disk| {
         disk.newest =
             seen.series.iter().map(|one| (picture::title(&one.host, &one.job), one.newest)).collect();
-        // Other hosts write to it too, and a successor has no notes.
+        // Other hosts write to the disk too, and a replacement machine has no local records of it.
         disk.backed_up =
             disk.backed_up.max(disk.newest.values().filter(|time| **time <= seen.asked).max().copied());
     });
     Ok((seen, has_loss))
 }
 
-/// Like [`learn`], after a change that has succeeded whatever becomes of this.
+/// Like [`learn`], but only warns on failure. For use after a change that has already succeeded.
 pub fn learn_or_warn(context: &Context, repository: &Repository, title: &str) {
     if let Err(failure) = learn(context, repository, title) {
         context.output.warning(&format!("`lifeboat status` cannot show this: {}", failure.message()));

@@ -1,4 +1,4 @@
-//! Holds this machine's inventory against its configuration, and remembers what people have been told of it.
+//! Compares this machine's inventory with its configuration, and remembers which uncovered data has been reported.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -20,12 +20,12 @@ use crate::inventory::{Holder, list};
 const FILE_NAME: &str = "inventory.json";
 const FILE_MAX_BYTES: u64 = 1 << 20;
 
-/// The titles of holders that are not covered, and that people know of.
+/// The titles of the inventory items that no job covers and that were already reported.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 pub struct Told {
     /// Those that `setup` has shown.
     pub accepted: BTreeSet<String>,
-    /// Those that `status` has named since.
+    /// Those that `status` has reported since.
     pub named: BTreeSet<String>,
 }
 
@@ -74,11 +74,11 @@ pub fn server(database: &DatabaseSettings) -> Option<DumpedServer> {
     Some(DumpedServer { engine: database.engine()?, container, host, socket, port, path })
 }
 
-/// The problem that names what has appeared since `setup`, and is not covered. With `is_read`, a person gets to see it, so
-/// it is not named again.
+/// The problem that lists data that has appeared since `setup` and that no job covers. With `is_read`, a person sees
+/// the result, so the items are not reported again.
 pub fn news(context: &Context, is_read: bool) -> Option<Problem> {
     let settings = context.settings().ok()?;
-    // The `setup` of earlier releases has left no record, and has not said what it passed over.
+    // The `setup` of earlier releases left no record, and did not report what it skipped.
     let told = Told::read(context).or_else(|| context.is_made_by_setup().then(Told::default))?;
     let (jobs, inventory) = (jobs(settings, context), list(context.interrupt_flag()));
     let missing = jobs.missing(&inventory);

@@ -1,4 +1,4 @@
-//! Notes for `status` how far the archived log of each database reaches.
+//! Records the recovery window of each database's archived WAL, for `status`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,8 +14,8 @@ use engine::repo::wal::local::system_of;
 use monitoring::health::logs::{Note, look, new_note};
 use monitoring::health::picture::LogHealth;
 
-/// Renews the notes about the repository `title`. `snapshots` are all of its own, if the key can read them:
-/// then other hosts' databases are noted too, and those without a backup are dropped.
+/// Updates the WAL records of the repository `title`. `snapshots` has all its snapshots, if the key can read them: then
+/// other hosts' databases are recorded too, and those without a backup are dropped.
 pub fn learn(
     context: &Context,
     (repository, title): (&Repository, &str),
@@ -29,7 +29,7 @@ pub fn learn(
         for base in Base::all(snapshots) {
             let Some(job) = &base.snapshot.job else { continue };
             let new = new_note(title, (&base.snapshot.host, job), &base.attachment.name);
-            // Who signed does not matter here, and a note does not keep it.
+            // The signer is irrelevant here, and is not stored in the record.
             notes.entry(new.key()).or_insert(new).bases.push(Span {
                 circle: [0; 16],
                 job: [0; 16],
@@ -46,7 +46,7 @@ pub fn learn(
     Ok(())
 }
 
-/// The logs as they stand now, except those of this machine's databases that no longer ask for a window.
+/// The current WAL status of all databases, except local ones that no longer have `point_in_time`.
 pub fn noted(context: &Context) -> Result<Vec<LogHealth>, Failure> {
     let jobs = &context.settings()?.job;
     let is_wanted = |note: &Note| {
@@ -62,8 +62,8 @@ pub fn noted(context: &Context) -> Result<Vec<LogHealth>, Failure> {
     Ok(notes.map(health).collect())
 }
 
-/// Why the log of the server on this machine does not follow its last backup into every store of the job, as far as
-/// its files tell. In a container the addresses depend on its mounts, so only a backup compares those.
+/// Why the local server does not archive the WAL for its last backup to every store of the job, judging by its files.
+/// In a container the addresses depend on its mounts, so only a backup compares those.
 fn archiver_fault(context: &Context, note: &Note) -> Option<String> {
     let (data, job) = (note.directory.as_ref()?, context.settings().ok()?.job.get(&note.health.job)?);
     if system_of(data).ok()? != note.bases.last()?.system {

@@ -1,4 +1,5 @@
-//! Gathers what `health` judges, from this machine and its repositories, and states this host's part there.
+//! Collects the status that `health` evaluates from this machine and its repositories, and writes this host's report to
+//! them.
 
 pub mod alarms;
 pub mod fleet;

@@ -1,6 +1,8 @@
-//! Ends the duties of a host that goes on under another name, after `hostnamectl` or a rescue, so that it is not overdue.
+//! Retires the old name of a host that was renamed by `hostnamectl` or a rescue, so that its jobs do not become
+//! overdue.
 //!
-//! Its jobs are stated as dropped. If the old host is alive after all, as a clone's original is, its next snapshot undoes that.
+//! The jobs are reported as dropped under the old name. If the old host is still running, as the original of a clone
+//! is, its next snapshot undoes that.
 
 use std::path::PathBuf;
 
@@ -19,19 +21,20 @@ fn file(repository: &Repository) -> PathBuf {
     repository.history_dir().join("host-names")
 }
 
-/// The hosts whose jobs this machine has had, the last first.
+/// The host names under which this machine has run jobs, newest first.
 pub fn names(repository: &Repository) -> Vec<String> {
     read_json(&file(repository), FILE_MAX_BYTES).unwrap_or_default()
 }
 
-/// Notes that this machine has the jobs of `host`.
+/// Records that this machine runs the jobs of `host`.
 pub fn remember(repository: &Repository, host: &str) {
     let all: Vec<String> = [host.to_owned()].into_iter().chain(names(repository)).take(NAMES_MAX).collect();
     // If this fails, a former name stays overdue until `host retire`.
     let _ = write_json(&file(repository), &all);
 }
 
-/// Before `duties` are stated for `host`. A name from the configuration says nothing about the machine, and is passed over.
+/// Call this before writing the host report for `host`. A host name set in the configuration says nothing about the
+/// machine, and is ignored.
 pub(super) fn give_up_former_name(
     context: &Context,
     repository: &Repository,

@@ -1,4 +1,4 @@
-//! Adds a disk to those that take turns, and sees to it that each is enough for a kit.
+//! Adds a disk to a rotation, and ensures that each disk alone is enough to restore with a kit.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ pub fn expect_mounted(context: &Context, url: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The keys that this machine has kept of the repository that it trusts at the address of `choice`.
+/// This machine's saved keys for the repository that is pinned at the location of `choice`.
 pub fn carried(context: &Context, choice: &RepositoryChoice) -> Result<CarriedKeys, Failure> {
     let known = Known::of(&context.state_dir()?, &place::parse(&choice.url)?.location());
     let (carried, pinned) = (CarriedKeys::load(&known), choice.fingerprint.clone().or(known.pinned()?));
@@ -45,7 +45,7 @@ pub fn carried(context: &Context, choice: &RepositoryChoice) -> Result<CarriedKe
     }
 }
 
-/// Makes the empty place of `choice` a disk of the repository that this machine knows there.
+/// Initialises the empty location of `choice` as a new disk of the repository that is pinned there.
 pub fn add_empty(
     context: &Context,
     choice: &RepositoryChoice,
@@ -65,7 +65,7 @@ pub fn add_empty(
     reopen(context, choice, &model.over(client))
 }
 
-/// Makes the copy of a disk that `repository` is on a disk of its own.
+/// Relabels the cloned disk that holds `repository`, so that it counts as a separate disk.
 pub fn add_copy(
     context: &Context,
     choice: &RepositoryChoice,
@@ -83,7 +83,7 @@ fn label(context: &Context, client: &Client, name: Option<&String>) -> DiskLabel
     )
 }
 
-/// Opens a disk by the config that it was just given.
+/// Reopens a disk with its newly written config.
 fn reopen(context: &Context, choice: &RepositoryChoice, before: &Repository) -> Result<Repository, Failure> {
     let (client, keyring, paths) = (before.client(), before.keyring().clone(), context.local_paths()?);
     let repository = Repository::from_parts(
@@ -97,12 +97,12 @@ fn reopen(context: &Context, choice: &RepositoryChoice, before: &Repository) -> 
     Ok(repository)
 }
 
-/// Gives one of several disks what a kit looks for beside the snapshots: the keys, and this machine's configuration.
+/// Writes to a rotating disk what a kit needs besides the snapshots: the keys, and this machine's configuration.
 pub fn equip(context: &Context, choice: &RepositoryChoice, repository: &Repository) -> Result<(), Failure> {
     disks::remember(context, choice);
     let (disk, carried) =
         ((repository.client(), repository.config()), rotation::carry_keys(context, repository));
-    // A disk that is alone lacks nothing.
+    // A single disk is always up to date.
     let [_, .., here] = &rotation::note(context, disk, |_| ()).disks[..] else { return Ok(()) };
     carried?;
     let path = config::locate(context.global.config.as_deref(), &context.environment);
@@ -119,8 +119,8 @@ pub fn equip(context: &Context, choice: &RepositoryChoice, repository: &Reposito
     Ok(())
 }
 
-/// Notes that the connected disks have received a backup or a copy. `complete` has the `HOST/JOB` of a snapshot that lacks no
-/// source, and its time. Returns false if a disk and the kit may not be enough to restore.
+/// Records that the connected disks have received a backup or a copy. `complete` has the `HOST/JOB` of a snapshot that
+/// lacks no source, and its time. Returns false if a disk and the kit may not be enough to restore.
 pub fn written(
     context: &Context,
     (choice, repository): (&RepositoryChoice, &Repository),

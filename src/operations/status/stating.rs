@@ -1,7 +1,7 @@
-//! Tells the repository what this machine owes it: its jobs, their objectives, and their troubles.
+//! Writes this machine's host report to the repository: its jobs, their objectives, and their failures.
 //!
-//! A statement is written only if it differs from the last one, or that one is gone. It never changes how a
-//! command ends: a host that cannot speak is noticed by its missing snapshots.
+//! A report is written only if it differs from the last one, or if that one is gone. It never affects a command's exit
+//! status: a host that cannot report is noticed by its missing snapshots.
 
 use std::path::Path;
 use std::time::Duration;
@@ -33,7 +33,7 @@ use crate::status::renamed;
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
 
-/// The last statement that one configuration made for one host.
+/// The last report that one configuration wrote for one host.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Stated {
     key: String,
@@ -49,12 +49,12 @@ pub enum Reached {
     Open(Box<Repository>),
 }
 
-/// Whether `choice` opens without asking anybody.
+/// Whether `choice` opens without a prompt.
 pub fn has_key(choice: &RepositoryChoice) -> bool {
     !choice.identity_files.is_empty() || !matches!(choice.passphrase, None | Some(PassphraseSource::Terminal))
 }
 
-/// `choice`, for work that the next run repeats: it gives up soon, and without a word.
+/// `choice` with few retries and no retry notices, for work that the next run repeats anyway.
 pub fn hasty(choice: &RepositoryChoice) -> RepositoryChoice {
     let mut hasty = replicas::impatient(choice);
     hasty.tuning.attempts = hasty.tuning.attempts.min(3);
@@ -63,7 +63,7 @@ pub fn hasty(choice: &RepositoryChoice) -> RepositoryChoice {
     hasty
 }
 
-/// States how `job` stands after a backup, which was made for the host `typed` if `--host` was given.
+/// Reports the status of `job` after a backup, which was made for the host `typed` if `--host` was given.
 pub fn after_backup(
     context: &Context,
     job: Job<'_>,
@@ -113,7 +113,7 @@ pub fn after_backup(
     }
 }
 
-/// Whether a statement would reach too few replicas to count, and leave the others behind for nothing.
+/// Whether a host report would miss the write quorum, and so only make the replicas diverge.
 fn lacks_quorum(repository: &Repository) -> bool {
     repository.client().store().replicas().is_some_and(|replicas| {
         let state = replicas.set().state();
@@ -122,7 +122,7 @@ fn lacks_quorum(repository: &Repository) -> bool {
     })
 }
 
-/// States all jobs that belong in `repository`, so that a killed backup or a changed objective is known too.
+/// Reports all jobs that belong in `repository`, so that a killed backup or a changed objective is known too.
 pub fn all(context: &Context, choice: &RepositoryChoice, repository: &Repository) -> Result<(), Failure> {
     let mut hosts: Vec<String> = context.settings()?.job.values().map(|job| host_of(context, job)).collect();
     hosts.sort();
@@ -145,7 +145,8 @@ fn jobs_of<'a>(context: &'a Context, choice: &RepositoryChoice, host: &str) -> R
     Ok(settings.job.iter().filter(|(_, job)| is_its(job)).map(|(name, job)| (name.as_str(), job)).collect())
 }
 
-/// States `jobs` for `host`. Jobs that were stated before under the same `scope` are stated as dropped.
+/// Writes the report of `jobs` for `host`. Other jobs that were reported earlier under the same `scope` are marked as
+/// dropped.
 fn state(
     context: &Context,
     repository: &Repository,
@@ -165,7 +166,7 @@ fn state(
     for duty in &mut duties {
         let known = before.jobs.iter().find(|old| old.name == duty.name && old.dropped.is_none());
         duty.since = known.and_then(|old| old.since).or(Some(now));
-        // A job's policy does not follow it to a host that is only named on the command line.
+        // A job's retention policy does not apply to a host that is only named on the command line.
         duty.has_retention &= scope.is_empty();
     }
     duties.extend(dropped(&before.jobs, &duties, now));
@@ -179,14 +180,14 @@ fn state(
     }
     let key = notes::write(client, keyring, (host, &listed), &Body::Statement { jobs: duties.clone() }, now)?;
     catch_up::finish(client, context.interrupt_flag());
-    // If this fails, the next run only says the same again.
+    // If this fails, the next run only writes the same report again.
     let _ = write_json(&file, &Stated { key: key.to_string(), jobs: duties });
     Ok(())
 }
 
 fn duty((name, job): Job<'_>, (state, records, awake): (&Path, &[Record], &Awake), role: Role) -> Duty {
     let record = records.iter().find(|record| record.kind == "backup" && record.name == name);
-    // A run that a shutdown has cut off is about to continue.
+    // A run that a shutdown has interrupted is about to resume.
     let is_paused = |record: &Record| {
         record.will_continue(awake)
             && record.last.as_ref().is_some_and(|last| awake.has_returned_since(last.began))
@@ -219,7 +220,7 @@ fn dropped(before: &[Duty], duties: &[Duty], now: Timestamp) -> Vec<Duty> {
     gone.map(|old| Duty { dropped: old.dropped.or(Some(now)), trouble: None, ..old.clone() }).collect()
 }
 
-/// Notes what a thief could do with the key that has opened `repository`, if that key is kept here.
+/// Records what an attacker could do with the key that has opened `repository`, if that key is kept here.
 pub fn note_exposure(context: &Context, choice: &RepositoryChoice, repository: &Repository) {
     let configured = context.settings().ok().and_then(|all| all.repository.get(choice.name.as_ref()?));
     let is_kept = configured.is_some_and(|own| match (choice.identity_files.first(), &choice.passphrase) {

@@ -1,6 +1,6 @@
-//! Asks a DHCP server for an address (RFC 2131), once: a rescue is over before a lease usually is.
+//! Asks a DHCP server for an address (RFC 2131), without renewal: a rescue usually ends before the lease expires.
 //!
-//! Hosts with networkd or NetworkManager have no client that runs alone. The caller routes broadcasts to the card.
+//! Hosts with networkd or NetworkManager have no standalone client. The caller routes broadcasts to the interface.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -28,7 +28,7 @@ const ACKNOWLEDGE: u8 = 5;
 /// A server's options. The address that it gives is added as `WANTED`.
 type Answer = BTreeMap<u8, Vec<u8>>;
 
-/// The lease for the card `mac`, as `ADDRESS/PREFIX,GATEWAY,MTU,NAME-SERVERS`.
+/// The lease for the interface `mac`, as `ADDRESS/PREFIX,GATEWAY,MTU,NAME-SERVERS`.
 pub fn lease(mac: [u8; 6]) -> io::Result<String> {
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 68))?;
     socket.set_broadcast(true)?;
@@ -51,14 +51,14 @@ pub fn lease(mac: [u8; 6]) -> io::Result<String> {
 }
 
 fn question(id: [u8; 4], mac: [u8; 6], kind: u8, offer: &Answer) -> Vec<u8> {
-    // Its flag asks for the answer as a broadcast, for the card has no address yet.
+    // Set the broadcast flag, because the interface has no address yet.
     let mut packet = [&[1, 1, 6, 0][..], &id, &[0, 0, 0x80, 0], &[0; 16], &mac, &[0; 202], &COOKIE].concat();
     packet.extend([KIND, 1, kind, 55, 4, MASK, ROUTER, NAME_SERVERS, MTU]);
     for (code, value) in offer.iter().filter(|(code, _)| [WANTED, SERVER].contains(code)) {
         packet.extend([*code, value.len() as u8].iter().chain(value));
     }
     packet.push(255);
-    // Relays drop what is shorter than a message of BOOTP.
+    // Relays drop packets shorter than a BOOTP message.
     packet.resize(packet.len().max(300), 0);
     packet
 }

@@ -1,8 +1,9 @@
 //! A rescue system made of this machine's kernel, drivers and tools, for a kit that boots and for drills.
 //!
-//! It lives in its initial RAM disk, so it needs no driver for the stick that it came from. It knows nothing of a repository:
-//! a second archive (`overlay`) brings its task, which is the kit with its questions, or a drill's orders. Released systems are
-//! drilled by later programs, so they keep running `/task`, and a task uses only commands that they have.
+//! It lives in its initial RAM disk, so it needs no driver for the USB drive that it booted from. It knows nothing of a
+//! repository: a second archive (`overlay`) supplies its task: the interactive kit, or a drill's script. Later releases
+//! run drills on rescue systems built by earlier ones, so the entry point stays `/task`, and a task may use only
+//! commands that those systems have.
 
 pub mod dhcp;
 pub mod overlay;
@@ -21,7 +22,7 @@ use machine::programs::{PATH, find_program};
 use crate::boot_image::overlay::Overlay;
 use crate::plan::packages::install_command;
 
-/// Where a machine keeps the system of its bootable kit. Backups take it along, so any machine can drill with it.
+/// Where a machine keeps the system of its bootable kit. Backups include it, so any machine can drill with it.
 pub const KEPT: &str = "/var/lib/lifeboat-rescue";
 pub const KERNEL: &str = "kernel";
 pub const INITRD: &str = "initrd";
@@ -53,7 +54,7 @@ impl MediumError {
     }
 }
 
-/// What this machine makes a rescue system from.
+/// Builds a rescue system from this machine's kernel and tools.
 pub struct Maker {
     pub release: String,
     kernel: PathBuf,
@@ -116,7 +117,7 @@ pub fn write_image(
     Ok(said.lines().map(str::to_owned).collect())
 }
 
-/// Whether the file or disk at `path` has what `write_image` makes.
+/// Whether the file or disk at `path` contains a boot image made by `write_image`.
 pub fn is_image(path: &Path) -> bool {
     let mut label = [0; 8];
     File::open(path).is_ok_and(|file| file.read_exact_at(&mut label, LABEL.0).is_ok()) && label == LABEL.1

@@ -1,7 +1,7 @@
-//! A drill that boots: in QEMU, a rescue system rebuilds the host on empty disks (`inside`), and the result is started.
+//! A drill that boots: in QEMU, a rescue system rebuilds the host on empty disks, and the result is started.
 //!
-//! The copy's network cards lead nowhere, and it has no disk but its images, so it can reach neither a store nor a person.
-//! `probe` adds a unit to it that reports from inside. Saved disks are started as they are (`saved`).
+//! The VM's network interfaces are not connected, and it has no disk but its images, so it can reach neither a store
+//! nor a person. `probe` adds a unit to it that reports from inside. Saved disks are started as they are (`saved`).
 
 mod channel;
 mod inside;
@@ -39,13 +39,13 @@ use crate::rescue::error::RescueError;
 use crate::rescue::record::{Rehearsal, Verdict};
 use crate::rescue::whole::name_of;
 
-/// What the user has said about the virtual machine.
+/// The user's options for the virtual machine.
 #[derive(Clone, Debug, Default)]
 pub struct Limits {
     pub memory_bytes: Option<u64>,
     /// How long the machine may take to come up.
     pub time: Option<Duration>,
-    /// Set if other snapshots than the newest are drilled: those that were stored by then.
+    /// If set, the drill uses the snapshots stored by this time instead of the newest.
     pub before: Option<Timestamp>,
 }
 
@@ -60,10 +60,10 @@ struct Orders<'a> {
     limits: &'a Limits,
 }
 
-/// The result of each job, and of the whole.
+/// The result of each job, and the overall outcome.
 type Rebuilt = (Vec<Rehearsal>, End);
 
-/// A container that is made anew takes any passphrase, so the user is asked only for those whose header was saved.
+/// A newly created LUKS container can use any passphrase, so the user is asked only for those whose header was saved.
 fn passphrases(user: &dyn Operator, original: &Original<'_>) -> Vec<(String, SecretText)> {
     let (storage, mut passphrases) = (&original.state.storage, Vec::new());
     let invented = hex::encode(&random_bytes::<8>());
@@ -136,7 +136,7 @@ pub fn rehearse(
     Ok(jobs)
 }
 
-/// An image in `place` for each disk of `original`, and a machine like it around them.
+/// Defines an image in `place` for each disk of `original`, and a VM with similar hardware.
 fn hardware(
     original: &Original<'_>,
     limits: &Limits,
@@ -167,7 +167,7 @@ fn hardware(
     Ok((files, Hardware { disks, cards, is_uefi, memory_bytes, is_rescue: false }))
 }
 
-/// Adds what was seen from outside to `rehearsal`.
+/// Records the externally observed result of the boot.
 fn note(seen: Seen, rehearsal: &mut Rehearsal) {
     rehearsal.check(BOOT);
     if let Some(why) = seen.failure {
@@ -179,7 +179,7 @@ fn note(seen: Seen, rehearsal: &mut Rehearsal) {
     rehearsal.boot = Some(seen.boot);
 }
 
-/// Whether `rehearsal` has found something that only another drill that boots can show to be mended.
+/// Whether the result has a finding that only another boot drill can clear.
 pub fn has_failed_to_boot(rehearsal: &Rehearsal) -> bool {
     let mut checks = rehearsal.findings.iter().map(|finding| finding.check.as_str());
     checks.any(|check| check == BOOT || rehearsal.boot.is_some() && probe::is_its_check(check))

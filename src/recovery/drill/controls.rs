@@ -3,7 +3,7 @@
 use crate::drill::record::Drill;
 use crate::rescue::record::{Rehearsal, Verdict};
 
-/// What a drill must have been like.
+/// A condition that a drill must meet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Condition {
     Restored,

@@ -84,7 +84,7 @@ pub struct Read {
     pub fingerprint: Fingerprint,
 }
 
-/// The SHA-256 of a snapshot's record as it was written, even if the stored one has to be mended.
+/// The SHA-256 of a snapshot's record as it was written, even if the stored one has to be repaired.
 fn record_digest(repository: &Repository, host: &str, id: &SnapshotId) -> Result<String, StoreError> {
     let digest = |object: &Bytes| match decode(repository.keyring(), &host_for_key(host), id, object) {
         Ok(_) => Ok(sha256(object)),

@@ -1,10 +1,9 @@
 //! A drill restores a snapshot in a sandbox, verifies and times the restore, cleans up, and signs
 //! the result.
 //!
-//! A drill is a rescue into a sandbox: `prepare` builds its plan and `rehearse` runs it with the code of
-//! `rescue`, so a drill tests what a real recovery uses. `record` holds the result, which `evidence` signs in
-//! a format that public tools can verify and `report` renders as text. `scratch` cleans up, even after a run
-//! that was killed.
+//! A drill is a rescue into a sandbox: `prepare` builds its plan which then runs with the code of `rescue`, so a drill
+//! tests what a real recovery uses. `record` holds the result, which `evidence` signs in a format that public tools can
+//! verify and `report` renders as text. `scratch` cleans up, even after a run that was killed.
 
 pub mod boot;
 pub mod controls;

@@ -1,4 +1,4 @@
-//! Prepares a rehearsal: a restore plan for the sandbox, from a snapshot or a plan file. It writes nothing.
+//! Prepares a drill: a restore plan for the sandbox, from a snapshot or a plan file. It writes nothing.
 
 use std::slice;
 
@@ -26,12 +26,12 @@ use crate::rescue::whole::{Components, note_incomplete, of_nothing};
 /// Minimum files in a sample, so that sampling a small snapshot is still meaningful.
 const SAMPLE_MIN_FILES: u64 = 100;
 
-/// A rehearsal that is ready to start.
+/// The drill of one job or plan, ready to start.
 pub struct Prepared {
     pub rehearsal: Rehearsal,
     /// `None` if nothing can be restored on this machine.
     pub plan: Option<Plan>,
-    /// Those of the snapshot's compose project.
+    /// The databases of the snapshot's compose project.
     pub(super) databases: Option<Databases>,
 }
 
@@ -108,7 +108,7 @@ pub fn note_gaps(snapshot: &Snapshot, rehearsal: &mut Rehearsal) {
     snapshot.attachments.iter().for_each(|one| note_incomplete(one, rehearsal));
 }
 
-/// Prepares the rehearsal of a user-written plan file; `source` is its text.
+/// Prepares the drill of a user-written plan file; `source` is its text.
 pub fn of_plan(
     context: &Context<'_>,
     mut file: PlanFile,
@@ -151,7 +151,7 @@ fn sample(context: &Context<'_>, snapshot: &Snapshot) -> Option<Sample> {
     context.sample.map(|sample| Sample { per_million: sample.per_million.max(least), ..sample })
 }
 
-/// The directory of the sandbox for the rehearsal with this `number`.
+/// The directory of the sandbox for the recovery with this `number`.
 fn place(context: &Context<'_>, number: usize) -> Result<String, RescueError> {
     root_of(&context.scratch.join(number.to_string()))
 }

@@ -1,8 +1,8 @@
 //! Starts a copy of a compose project on the files that a drill has restored, by the steps of a rescue.
 //!
 //! Compose gets a file of our own (`isolated`), under another name. The dumps are loaded into the copy's own servers,
-//! which have the settings and extensions of the original. If the files are of one instant, the services start on those
-//! first, as in a rescue, and the dumps are tried afterwards.
+//! which have the settings and extensions of the original. If the files are a point-in-time copy, the services start on
+//! those first, as in a rescue, and the dumps are tried afterwards.
 
 pub mod databases;
 mod isolated;
@@ -32,12 +32,12 @@ use crate::rescue::record::{Finding, Rehearsal, Verdict};
 const CONTAINERS: &str = "containers";
 const STOPPED: &str = "stopped";
 const START: &str = "start";
-/// Where the dumps of files go that no service is to see.
+/// The destination for dumps of file-based databases that the services must not see.
 const DUMPS_ASIDE: &str = "/.lifeboat-dumps/";
 const EXAMINE_INSIDE: &str = include_str!("project/examine.sh");
 const EXAMINE_OUTSIDE: &str = include_str!("project/examine_outside.sh");
 
-/// Adds the start of `record`, the project of `snapshot`, to the drill's `file`. Returns what judges its databases.
+/// Adds the start of `record`, the project of `snapshot`, to the drill's `file`. Returns the checks for its databases.
 pub fn add(
     context: &Context<'_>,
     file: &mut PlanFile,
@@ -147,7 +147,7 @@ impl<'a> ProjectCopy<'a> {
         for top in &made {
             let path = below(root, &top.path);
             calls.push(steps.call(["expect_within", root, &path.to_string_lossy()]));
-            // A server's files that are not of one instant make way for its dump.
+            // Server files that are not a point-in-time copy are moved aside, and the dump is loaded instead.
             let is_torn = !is_instant && is_restored(&top.path) && !record.left_out.contains(top);
             calls.extend(is_torn.then(|| steps.call(["set_aside", &path.to_string_lossy()])));
             calls.push(steps.call(top.call("own", &path)));
@@ -176,8 +176,8 @@ impl<'a> ProjectCopy<'a> {
             component.action.iter_mut().for_each(|action| action.after.clone_from(&ids));
             component
         };
-        // A server starts on a damaged table, and says so only when that is read. An intact dump proves nothing about the
-        // files, for the original may have answered from memory.
+        // A server starts despite a damaged table, and reports the damage only when the table is read. An intact dump
+        // proves nothing about the files, because the original may have served it from its cache.
         let has_files = |one: &&Container| {
             record.written_by(one).next().is_some() && first().all(|load| load.container.name != one.name)
         };

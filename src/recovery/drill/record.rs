@@ -9,7 +9,7 @@ pub const SCHEMA: &str = "lifeboat.drill/1";
 /// Days allowed to resolve a finding: (damage, anything else).
 const DUE_DAYS: (i64, i64) = (7, 30);
 
-/// One run of `lifeboat drill`.
+/// One run of `lifeboat drill` or `lifeboat rescue`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Drill {
     /// Always [`SCHEMA`].
@@ -36,7 +36,7 @@ pub struct Drill {
     /// The simulated circumstances, such as a lost replica; empty for an ordinary restore.
     pub scenario: Vec<String>,
     pub rehearsals: Vec<Rehearsal>,
-    /// The names of the rehearsals whose data is known to come from another machine than this one.
+    /// The names of the jobs whose data is known to come from another machine than this one.
     #[serde(default)]
     pub elsewhere: Vec<String>,
     /// Resources confirmed as removed by the cleanup; `left` lists those that remain.

@@ -1,5 +1,5 @@
-//! Rehearses a recovery in the sandbox. Files are compared straight after they are restored, because later
-//! steps may change them.
+//! Runs a recovery in the sandbox. Files are compared straight after they are restored, because later steps may change
+//! them.
 
 use std::time::Instant;
 
@@ -18,7 +18,7 @@ use crate::rescue::error::RescueError;
 use crate::rescue::judge::{NEVER_COMPARED, age, applied, examine, judge};
 use crate::rescue::record::{FILES, Rehearsal, Verdict};
 
-/// Runs the rehearsal; an error ends the whole drill. Also returns whether all its processes have ended.
+/// Runs one recovery; an error ends the whole drill. Also returns whether all its processes have ended.
 pub fn execute(context: &Context<'_>, prepared: Prepared) -> Result<(Rehearsal, bool), DrillError> {
     let Prepared { mut rehearsal, plan, mut databases } = prepared;
     rehearsal.rpo_seconds = age(&rehearsal, context.clock.now());

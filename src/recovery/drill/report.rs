@@ -213,7 +213,7 @@ pub fn report(drill: &Drill, signature: &str) -> Report {
     report
 }
 
-/// The result of every check. The findings have the reasons of those that matter.
+/// The result of every check. The reasons for failures are listed with the findings.
 fn checks(drill: &Drill, report: &mut Report) {
     let mut rows = Vec::new();
     for one in &drill.rehearsals {
@@ -226,7 +226,7 @@ fn checks(drill: &Drill, report: &mut Report) {
     report.add("Checks", Body::Records { titles: vec!["RESULT", "WHERE", "CHECK", "WHY"], rows });
 }
 
-/// How the machine of `one` has started, if it was.
+/// Adds the boot result of `one`, if it was booted.
 fn boot(one: &Rehearsal, report: &mut Report) {
     let Some(boot) = &one.boot else { return };
     let list = |units: &[String]| if units.is_empty() { "none".to_owned() } else { units.join(", ") };

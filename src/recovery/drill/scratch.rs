@@ -28,7 +28,7 @@ const NOTE_MAX_BYTES: u64 = 1 << 20;
 pub struct Scratch {
     pub dir: PathBuf,
     note: PathBuf,
-    /// Whether `note` also lists earlier directories that could not be removed.
+    /// Whether the list file also names earlier directories that could not be removed.
     has_stuck: bool,
     _lock: Lock,
 }
@@ -75,7 +75,7 @@ impl Scratch {
     }
 }
 
-/// Makes room for the next rehearsal. What stays is reported when the whole directory is removed.
+/// Frees space for the next recovery. Anything left over is reported when the whole directory is removed.
 pub fn release(dir: &Path) {
     remove(dir, true);
 }

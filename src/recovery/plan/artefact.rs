@@ -37,8 +37,8 @@ pub struct Plan {
     /// Everything that determines what `apply` does.
     pub content: Content,
     pub forecast: Forecast,
-    /// The file of a plan that the first release built. The id is that of its content, so it is written as it
-    /// was.
+    /// The original JSON of a plan built by the first release. The id is the hash of that content, so it is written
+    /// back unchanged.
     #[serde(skip)]
     as_built: Option<serde_json::Value>,
 }
@@ -182,10 +182,11 @@ pub struct Files {
     pub owners: String,
     /// Whether devices, setuid and setgid bits and capabilities are left out.
     pub untrusted: bool,
-    /// Whether device nodes are made; `None` leaves it to the snapshot's key.
+    /// Whether device nodes are created; if `None`, it depends on whether the snapshot's key is trusted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allow_devices: Option<bool>,
-    /// Whether setuid and setgid bits and capabilities are kept; `None` leaves it to the snapshot's key.
+    /// Whether setuid and setgid bits and capabilities are kept; if `None`, it depends on whether the snapshot's key is
+    /// trusted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allow_setuid: Option<bool>,
     pub read_back: bool,
@@ -198,7 +199,7 @@ pub struct Files {
     /// The first 1,000 files and directories that `delete` would have removed at build time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deleted: Vec<ExactPath>,
-    /// File systems of a rebuilt machine whose files no snapshot of the plan has.
+    /// File systems of a rebuilt machine that stay empty, because no snapshot in the plan contains their files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unfilled: Vec<String>,
     pub amount: Amount,

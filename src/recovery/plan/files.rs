@@ -59,7 +59,7 @@ pub fn listed(paths: &[ExactPath]) -> String {
     paths.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
 }
 
-/// Like [`listed`], for a title: a long list is counted.
+/// Like [`listed`], for a title: a long list is abbreviated with a count.
 pub fn shortened(paths: &[ExactPath]) -> String {
     format::paths(&paths.iter().map(ToString::to_string).collect::<Vec<_>>())
 }

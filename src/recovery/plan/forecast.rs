@@ -34,7 +34,7 @@ pub struct Forecast {
     /// The number of entries that will be missing or not restored exactly.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub missing: u64,
-    /// For a rebuild: the old machine against this one.
+    /// For a rebuild: the old machine's hardware compared with this one's.
     #[serde(default, skip_serializing_if = "Comparison::is_empty")]
     pub hardware: Comparison,
     /// Missing entries lost to damage, each with its snapshot; only known right after building the plan.

@@ -80,7 +80,7 @@ kind = "http"
 url = "http://127.0.0.1:8080/health"
 within = "1m""#;
 
-/// A plan file in the making, with its comments.
+/// A plan file under construction, with its comments.
 struct Draft {
     file: PlanFile,
     layout: Layout,

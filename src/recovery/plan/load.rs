@@ -52,15 +52,15 @@ impl StepError {
     }
 }
 
-/// When the work of an action was done.
+/// The result of executing an action.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Loaded {
     Now,
-    /// By an earlier attempt.
+    /// Completed by an earlier attempt.
     Before,
-    /// Now, with these errors, which the action accepts.
+    /// Completed with these errors, which the action tolerates.
     Flawed(String),
-    /// Now, for a base backup.
+    /// A base backup was recovered.
     Recovered(Box<Recovered>),
 }
 
@@ -70,7 +70,7 @@ pub struct Loader<'a> {
     snapshot: &'a Snapshot,
     safeguards: &'a Safeguards,
     is_trusted: OnceCell<bool>,
-    /// Several steps may make the same remark.
+    /// Warnings already printed, since several steps may emit the same one.
     remarks: RefCell<BTreeSet<String>>,
     /// What the commands of the present action have printed as `Stdout::Accounts`.
     accounts: RefCell<String>,
@@ -82,8 +82,8 @@ impl<'a> Loader<'a> {
         Self { reading, snapshot, safeguards, is_trusted: OnceCell::new(), remarks, accounts }
     }
 
-    /// Refuses an action that must not run. No action runs without this; callers ask earlier as well, so that
-    /// a refusal comes before the first change.
+    /// Refuses an action that must not run. Every action passes this check; callers also run it in advance, so that a
+    /// refusal comes before the first change.
     pub fn admit(&self, action: &Action) -> Result<(), LoadError> {
         let id = self.snapshot.id.short();
         let trust = self.safeguards.trust(self.reading.repository, self.snapshot);
@@ -114,7 +114,7 @@ impl<'a> Loader<'a> {
         self.is_met(check, &self.as_job(action, surroundings))
     }
 
-    /// What identifies the live data that the action would overwrite; `None` if it has no way to tell.
+    /// The generation marker of the live data that the action would overwrite; `None` if the action cannot query one.
     pub fn generation(
         &self,
         action: &Action,
@@ -131,7 +131,7 @@ impl<'a> Loader<'a> {
         self.admit(action)?;
         let surroundings = &self.as_job(action, surroundings);
         let way = match &action.other_way {
-            // Without an answer, this step might go another way than the one before it.
+            // The query must succeed, or this step might use a different method than the previous one.
             Some(way)
                 if way.question.is_met(&self.succeed(way.question.command(), surroundings, None)?) =>
             {
@@ -281,8 +281,9 @@ impl<'a> Loader<'a> {
         Ok(Loaded::Recovered(Box::new(recover(recovery, &supply)?)))
     }
 
-    /// What the copies of `worker` print; `None` if `command` has no work for them, or if one fails. The commands that
-    /// follow then do that work over one connection, and name each error.
+    /// Distributes the output of `command` over parallel instances of `worker`, and returns their results. Returns
+    /// `None` if there is no work or a worker fails; the following commands then do the work over one connection and
+    /// report each error.
     fn share(
         &self,
         command: &CommandLine,

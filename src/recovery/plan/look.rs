@@ -135,7 +135,7 @@ pub fn space(content: &Content) -> Result<Vec<Space>, PlanError> {
     }
     if !content.target.disks.is_empty() {
         let room = content.target.disks.iter().map(|disk| disk.disk.size_bytes).sum();
-        // The rebuild has sized its file systems by what the files took there.
+        // The rebuild has sized its file systems by the files' compressed size on the original machine.
         let bytes = if content.steps.iter().any(compresses) { sum().0.min(room) } else { sum().0 };
         let mut all = vec![judge("the target disks".into(), (bytes, 0), (room, None))];
         // An image grows as it is filled, and its file systems do not see that the disk below is full.

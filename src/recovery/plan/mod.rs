@@ -1,9 +1,9 @@
 //! Restore plans. Turns a hand-written file into a reviewable plan, and executes it.
 //!
-//! `file` reads a plan file and finds every mistake in it; `init` writes one from a snapshot. `build` turns
-//! it into a built plan: ordered steps, pinned snapshots, the packs and bytes to read, and predicted times
-//! (`predict`). The built plan is data, and its id is its hash. Only `apply` acts: it keeps a journal, checks
-//! before it overwrites, continues after a crash, and leaves a record that improves the next prediction.
+//! `file` reads a plan file and validates it; `init` writes one from a snapshot. `build` turns it into a built plan:
+//! ordered steps, pinned snapshots, the packs and bytes to read, and predicted times (`predict`). The built plan is
+//! data, and its id is its hash. Only `apply` acts: it keeps a journal, checks before it overwrites, continues after a
+//! crash, and leaves a record that improves the next prediction.
 //!
 //! Actions for disks and databases are in `system`; output and prompts are in `app::operator`.
 

@@ -1,4 +1,4 @@
-//! The one command that installs the programs which this machine lacks.
+//! Builds the package manager command that installs missing programs.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ const MANAGERS: [(&str, &str); 4] = [
     ("apk", "apk add"),
 ];
 
-/// What stands for QEMU's UEFI firmware among programs.
+/// The pseudo program name for QEMU's UEFI firmware.
 pub const UEFI_FIRMWARE: &str = "OVMF";
 
 /// The package with `program`, for each of `MANAGERS`.

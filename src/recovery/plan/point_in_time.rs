@@ -1,4 +1,4 @@
-//! Settles a recovery to a point in time before anything is restored: the base backup, and where to stop.
+//! Resolves a point-in-time recovery before anything is restored: which base backup to use, and where replay stops.
 
 use std::thread;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use engine::sys::clock::SystemClock;
 
 use crate::plan::safeguards::Safeguards;
 
-/// How often, and how long, a recovery waits for a segment that may be on its way.
+/// How often, and how long, a recovery waits for a WAL segment that may still be uploading.
 const WAITS: (u32, Duration) = (3, Duration::from_secs(2));
 
 /// What to recover to.
@@ -32,7 +32,7 @@ pub struct Wanted {
     pub timeline: Option<u32>,
 }
 
-/// The base backup that `dump` is; an error for any other dump.
+/// Returns `dump` as a base backup, or an error if it is another kind of dump.
 pub fn base_of<'a>(snapshot: &'a Snapshot, dump: &'a Attachment) -> Result<Base<'a>, WalError> {
     Base::of(snapshot, dump).ok_or_else(|| {
         WalError::NoBase(format!(
@@ -54,8 +54,8 @@ pub fn earlier<'a>(all: &'a SnapshotList, named: &Base<'_>) -> Vec<Base<'a>> {
     bases
 }
 
-/// Fails if the cluster that the database was before `named` has gone on after that one, as when an upgrade was
-/// taken back. `earlier` are its other base backups.
+/// Fails if the database's previous cluster has newer transactions than the cluster of `named`, as after a rolled-back
+/// upgrade. `earlier` are the database's other base backups.
 pub fn expect_newest_cluster(
     reading: &Reading<'_>,
     earlier: &[Base<'_>],
@@ -87,7 +87,7 @@ pub fn expect_newest_cluster(
     )))
 }
 
-/// Chooses among `bases`, which are of one cluster and given oldest first, and checks the chain from there.
+/// Chooses one of `bases` (all of one cluster, oldest first) and checks the WAL chain from there.
 pub fn settle<'a>(
     reading: &Reading<'_>,
     safeguards: &Safeguards,
@@ -130,7 +130,8 @@ pub fn settle<'a>(
     Ok((base, stop))
 }
 
-/// A time after the last transaction is reached if a later base backup shows that nothing has happened until then.
+/// A target time after the last transaction counts as reached if a later base backup shows that nothing was committed
+/// in between.
 fn find<'a>(
     reading: &Reading<'_>,
     (log, reader): (&Log, &Reader<'_>),
@@ -155,7 +156,7 @@ fn find<'a>(
     }
 }
 
-/// The log of `bases`. Segments are stored side by side, so a fresh gap gets a moment to close.
+/// Loads the WAL of `bases`. Segments are uploaded concurrently, so this waits briefly for a recent gap to close.
 fn load(reading: &Reading<'_>, bases: &[Base<'_>], newest: &Base<'_>) -> Result<Log, WalError> {
     let (repository, mut waits) = (reading.repository.repository(), 0);
     loop {

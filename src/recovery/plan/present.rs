@@ -1,4 +1,4 @@
-//! Looks at the machine on which another is about to be rebuilt: its cards, its other disks, its firmware and its tools.
+//! Inspects the target machine of a rebuild: its network interfaces, other disks, firmware and tools.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,10 +14,10 @@ use machine::programs::PATH;
 use machine::rebuild::hardware::{Card, Present};
 use machine::rebuild::survivors::Signature;
 
-/// A dying disk answers slowly.
+/// Generous, because a failing disk responds slowly.
 const TIME_LIMIT: Duration = Duration::from_secs(120);
 
-/// `nodes` are those of the disks that are overwritten; there are none if all are images.
+/// `nodes` are the device nodes of the disks to overwrite; empty if all targets are images.
 pub fn look(nodes: BTreeMap<String, String>, interrupt: &Interrupt) -> Present {
     let help = [("xfs", "mkfs.xfs 2>&1"), ("btrfs", "{ mkfs.btrfs -O list-all; mkfs.btrfs --help; } 2>&1")];
     let mkfs_help = help.map(|(kind, script)| (kind.to_owned(), output(Invocation::shell(script)))).into();
@@ -63,7 +63,8 @@ pub fn signatures() -> Vec<Signature> {
     all
 }
 
-/// The network cards in the order of their slots. Those on USB come last: a server's management controller is one, and has a link.
+/// The network interfaces in slot order. USB interfaces come last, because a server's management controller appears as
+/// one with an active link.
 pub fn cards(interrupt: &Interrupt) -> Vec<Card> {
     let network = capture::network_in_brief(interrupt);
     let card = |dir: &Path| {

@@ -1,7 +1,7 @@
-//! What every plan and every load of a database must be told before it writes.
+//! The safety settings that every plan and database load needs before it writes.
 //!
-//! Safeguards are no part of a built plan. They describe the machine and the keys at the time of the run, so
-//! a plan that was built before a key was removed, or by an older program, is held to them too.
+//! Safeguards are not stored in a built plan. They describe the machine and the keys at the time of the run, so a plan
+//! that was built before a key was removed, or by an older program, is subject to them too.
 
 use std::sync::Arc;
 
@@ -17,19 +17,19 @@ use crate::plan::surroundings::Passwords;
 #[derive(Clone, Debug)]
 pub struct Safeguards {
     pub protected: Protected,
-    /// True if the user vouches for snapshots whose key has been removed.
+    /// True if the user trusts snapshots whose key has been removed.
     pub trusts_removed_keys: bool,
     pub passwords: Arc<dyn Passwords>,
 }
 
 impl Safeguards {
-    /// The trust in `snapshot`, where a plan says nothing of it.
+    /// The trust level of `snapshot`, without any overrides from a plan.
     pub fn trust<'a>(&self, indexed: &'a IndexedRepository, snapshot: &'a Snapshot) -> Trust<'a> {
         self.trust_files(indexed, snapshot, &Files::default())
     }
 
-    /// Refuses, with the reason, a `deed` that gives the author of `snapshot` power over this machine, unless
-    /// the author is trusted.
+    /// Refuses an operation that gives the author of `snapshot` control over this machine, unless the author is
+    /// trusted. The last argument describes that control for the error message.
     pub fn admit_author(
         &self,
         indexed: &IndexedRepository,
@@ -44,7 +44,7 @@ impl Safeguards {
         Err(format!("{removed}, and {deed}; --trusted allows that"))
     }
 
-    /// The trust in `snapshot` for restoring `files`. What the plan says comes first.
+    /// The trust level of `snapshot` for restoring `files`. The plan's settings take precedence.
     pub fn trust_files<'a>(
         &self,
         indexed: &'a IndexedRepository,
@@ -60,8 +60,7 @@ impl Safeguards {
     }
 }
 
-/// What the actions of `stage` let the snapshot's author do, if they need trust. Dumps are judged by their
-/// loader.
+/// What the actions of `stage` let the snapshot's author do, if they need trust. Dumps are checked by their loader.
 pub fn power_of(stage: Stage) -> Option<&'static str> {
     match stage {
         Stage::Users => Some("its author chose the accounts that the plan creates"),

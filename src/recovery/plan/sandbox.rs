@@ -48,7 +48,7 @@ pub struct Confinement {
     inside: u32,
 }
 
-/// What the programs in `dir` need of their installation, as far as a sandbox would hide it.
+/// The installation directories that the programs in `dir` need and that a sandbox would hide.
 fn hidden_parts(dir: &str) -> Vec<PathBuf> {
     let dir = Path::new(dir);
     let mut parts = Vec::from(["lib", "lib64", "share"].map(|name| dir.with_file_name(name)));

@@ -17,7 +17,7 @@ pub trait Surroundings {
     fn prepare(&self, command: &CommandLine) -> Result<Invocation, LoadError>;
 }
 
-/// Finds the password with which a job of this machine reaches the server of a dump.
+/// Finds the password that a local job uses to connect to a dump's server.
 pub trait Passwords: std::fmt::Debug + Send + Sync {
     fn of(&self, dump: &Attachment) -> Option<SecretText>;
 }

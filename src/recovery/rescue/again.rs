@@ -1,7 +1,7 @@
-//! Takes up the dumps that earlier rescues have loaded into servers, wholly or in part.
+//! Handles dumps that earlier rescues have fully or partly loaded into servers.
 //!
-//! A database that was restored completely may be in use by now, so it is only compared. The rest of an
-//! unfinished dump is loaded. Whatever a server lacks in the end is named.
+//! A database that was restored completely may be in use by now, so it is only compared. The rest of an unfinished dump
+//! is loaded. Any database still missing at the end is reported.
 
 use std::collections::BTreeSet;
 
@@ -47,8 +47,8 @@ pub fn restored(context: &Context<'_>, snapshots: &[&Snapshot]) -> Restored {
     restored
 }
 
-/// Completes the results of `jobs` with the databases that the run of `plan` found or left in servers.
-/// Returns what is loaded by now.
+/// Completes the results of `jobs` with the databases that the run of `plan` found or left in servers. Returns the
+/// dumps loaded so far.
 pub fn take_up(
     context: &Context<'_>,
     (plan, record): (&Plan, &RunRecord),
@@ -77,7 +77,7 @@ pub fn take_up(
             if !before.is_empty() {
                 server.compare(&before, is_done && !steps.iter().any(|one| one.task.compares()), job);
             }
-            // A server cannot refuse a second load of the databases that every server has.
+            // Default databases exist on every server, so their presence cannot prevent a second load.
             if is_done && presence(server.dump, &Target::default()).iter().any(|one| !one.is_common) {
                 loads.whole.insert(key.clone());
             } else {
@@ -137,7 +137,7 @@ impl<'a> Server<'a> {
             .map_err(|error| error.why)
     }
 
-    /// Names the databases that keep the dump from being loaded, and those that are missing because of that.
+    /// Reports the existing databases that block the load, and those that are missing as a result.
     fn note_occupied(&self, restored: &BTreeSet<String>, is_known: bool, job: &mut Rehearsal) {
         let Ok(all) = self.presence() else { return };
         let names = |wanted: bool| -> Vec<String> {

@@ -161,7 +161,7 @@ struct Open {
     path: Vec<u8>,
     tree: ChunkList,
     above: DirHandle,
-    /// The directory's name in `above`; none if it is `above` itself.
+    /// The directory's name in its parent; `None` if the handle is the directory itself.
     name: Option<Vec<u8>>,
 }
 

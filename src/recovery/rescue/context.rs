@@ -75,13 +75,13 @@ impl Context<'_> {
     }
 }
 
-/// A component that needs one which `file` does not have.
+/// A component with a dependency that is missing from `file`.
 fn orphan(file: &PlanFile) -> Option<String> {
     let is_orphan = |needs: &[String]| needs.iter().any(|need| !file.component.contains_key(need));
     file.component.iter().find(|(_, one)| is_orphan(&one.needs)).map(|(name, _)| name.clone())
 }
 
-/// `root` as the target of a plan, whose commands take it as text.
+/// Converts `root` to a string, as a plan's commands require.
 pub fn root_of(root: &Path) -> Result<String, RescueError> {
     let unfit = || RescueError::Target { path: root.to_owned(), why: "its path is not valid UTF-8" };
     root.to_str().map(str::to_owned).ok_or_else(unfit)

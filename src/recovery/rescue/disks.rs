@@ -45,7 +45,7 @@ pub const BOOT: &str = "boot";
 /// The name of the check that the new machine has what the old one used.
 pub const HARDWARE: &str = "hardware";
 
-/// A host of which the backups have the whole machine.
+/// A host that has a full system backup.
 pub struct Original<'a> {
     pub name: &'a str,
     pub jobs: &'a [Job<'a>],
@@ -81,7 +81,7 @@ impl<'a> Original<'a> {
         Ok(Self { name, jobs, snapshot, state, needed })
     }
 
-    /// The host with `plan`, before any of that has run.
+    /// The initial recovery state of the host, before `plan` has run.
     pub fn host(&self, context: &Context<'_>, target: &str, plan: Option<Plan>) -> Host {
         let begun = |job: &Job<'_>| {
             let rehearsal = job.begun();
@@ -94,7 +94,7 @@ impl<'a> Original<'a> {
         Host { plan, ..Host::without_plan(self.name, self.jobs.iter().map(begun).collect()) }
     }
 
-    /// The result of the job that has the machine itself.
+    /// The result of the job that contains the system backup.
     pub fn own<'h>(&self, jobs: &'h mut [Rehearsal]) -> Option<&'h mut Rehearsal> {
         jobs.iter_mut().find(|job| job.uses(self.snapshot.id))
     }
@@ -169,7 +169,8 @@ impl<'a> Original<'a> {
         Err(RescueError::Unfit(format!("{} cannot be rebuilt here: {why}", self.name)))
     }
 
-    /// What the kernel knows by a name or UUID that the rebuilt machine will have too, as on the original itself.
+    /// Active devices whose name or UUID would collide with those of the rebuilt machine, as when running on the
+    /// original host.
     fn twins(&self, disks: &[DiskFile]) -> Vec<String> {
         let (storage, mut twins) = (&self.state.storage, Vec::new());
         let replaced = disks.iter().filter_map(|disk| match &disk.from {
@@ -255,7 +256,7 @@ impl<'a> Original<'a> {
         patterns
     }
 
-    /// Reports what the machine will lack, whatever the run of its plan does.
+    /// Reports what the rebuilt machine will lack even if its plan succeeds.
     fn note_limits(&self, plan: &Plan, jobs: &mut [Rehearsal]) {
         let Some(own) = self.own(jobs) else { return };
         own.not_compared.push("owners, modes and times: the contents of each file were read back".into());

@@ -100,7 +100,7 @@ pub fn compose(context: &Context<'_>) -> Result<PlanFile, RescueError> {
         file.component.insert("services".into(), of(machine, "services", before.as_deref()));
     }
     if let Some(machine) = machine.filter(|_| context.root == Path::new("/")) {
-        // A recovery leaves its cluster stopped.
+        // A point-in-time recovery leaves its cluster stopped.
         let recovers = |load: &Component| load.at.is_some();
         let needs: Vec<String> =
             file.component.iter().filter(|(_, one)| recovers(one)).map(|(name, _)| name.clone()).collect();
@@ -126,7 +126,7 @@ pub fn compose(context: &Context<'_>) -> Result<PlanFile, RescueError> {
     Ok(file)
 }
 
-/// Removes the components of which every path is excluded, for a restore of nothing is an error.
+/// Removes the components of which every path is excluded, because restoring nothing is an error.
 pub fn drop_idle(file: &mut PlanFile) {
     let is_idle = |one: &Component| {
         let rule = Patterns::new(&one.exclude).unwrap_or_default();
@@ -155,7 +155,7 @@ fn servers<'a>(context: &Context<'a>) -> Vec<&'a str> {
     units
 }
 
-/// The command that has the server of `unit` run with the restored settings.
+/// The command that starts the server of `unit` with the restored settings.
 fn starting(context: &Context<'_>, unit: &str) -> Words {
     let dumps = context.parts.iter().flat_map(|(_, part)| &part.attachments);
     let own =

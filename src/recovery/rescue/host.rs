@@ -93,7 +93,7 @@ pub fn prepare(
     input.projects = input.projects(context, &mut begun)?;
     let mut found = begun.clone();
     let mut plan = input.plan(context, &[], &[], &mut found)?;
-    // The first plan shows what is damaged or in use. If anything is, a second one goes around it.
+    // The first plan shows what is damaged or in use. If anything is, a second plan works around it.
     if let Some(first) = &plan {
         let backup =
             unchanged::Context { reading: reading(context.indexed, context.interrupt), snapshots, root };
@@ -161,7 +161,7 @@ struct HostInput<'a> {
 }
 
 impl HostInput<'_> {
-    /// Looks at the projects of the parts. They are started only on the running system.
+    /// Inspects the compose projects in the snapshots. Projects are started only when restoring to the running system.
     fn projects(
         &self,
         context: &Context<'_>,
@@ -175,7 +175,7 @@ impl HostInput<'_> {
             .any(|(_, part)| project::kind_in(context, part, DOCKER_SETTINGS.as_ref()).is_some());
         let (wishes, mut projects) =
             (Wishes { replaces: self.rescue.replaces, installs, configures }, BTreeMap::new());
-        // Where `/` is restored, the runtime's own directory comes back with all that it had.
+        // A snapshot of `/` already restores the container runtime's whole data directory.
         let is_apart = |part: &Snapshot| part.source_paths().iter().all(|source| source != Path::new("/"));
         for (_, part) in self.parts.iter().filter(|(_, part)| self.root == Path::new("/") && is_apart(part)) {
             let Some(job) = jobs.iter_mut().find(|job| job.uses(part.id)) else { continue };
@@ -295,7 +295,7 @@ fn spared(
     if !file::has_system(root) {
         return Ok(spared);
     }
-    // A base backup brings all that is in its cluster's directory, and the settings beside it come with the files.
+    // A base backup restores the whole data directory; configuration outside it is restored with the files.
     let bases = parts.iter().flat_map(|(_, part)| &part.attachments).filter(|dump| has_window(dump));
     let clusters: Vec<&Path> = bases.filter_map(resident::directory).map(Path::new).collect();
     spared.extend(clusters.iter().map(|directory| format!("{}/*", literal_pattern(directory))));

@@ -1,7 +1,7 @@
-//! Adapts what packages set up by default to what the lost machine had made of it.
+//! Adjusts the defaults of newly installed packages to match the lost machine.
 //!
-//! Restoring files only adds and overwrites. It neither switches off a package's default site, nor makes a database server
-//! in a data directory that was moved.
+//! Restoring files only adds and overwrites. It neither disables a package's default site, nor initialises a database
+//! server in a relocated data directory.
 
 use std::path::{Path, PathBuf};
 

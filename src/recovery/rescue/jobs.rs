@@ -37,7 +37,7 @@ pub struct Job<'a> {
     lost: BTreeSet<PathBuf>,
     /// Dumps that no snapshot has.
     lost_dumps: Vec<MissingDump>,
-    /// Dumps that failed, of databases that the files have.
+    /// Failed dumps whose databases are restored from their files instead.
     failed_dumps: Vec<MissingDump>,
     /// Missing disks that are not restored because an installed system keeps its own files there.
     spared: Vec<PathBuf>,
@@ -94,7 +94,7 @@ fn places(dump: &Attachment) -> Vec<Vec<String>> {
     };
     let address = ["host", "socket", "port", "container"]
         .map(|name| dump.details.get(name).cloned().unwrap_or_default());
-    // What every server has is loaded in place, so it is not a clash.
+    // Default databases, which every server has, are loaded in place and do not conflict.
     let common = dump.engine().map_or(&[][..], |engine| engines::facts(engine).common);
     let names = dump.files.iter().filter(|file| file.role == "dump" && !common.contains(&&*file.subject));
     let place = |name: &String| [&[server.to_owned()], &address[..], slice::from_ref(name)].concat();
@@ -110,7 +110,8 @@ impl<'a> Job<'a> {
         let faults = newest.attachments.iter().filter_map(|one| Some((one.name.clone(), one.fault.clone()?)));
         let mut lost_dumps: Vec<MissingDump> = faults.collect();
         let mut own = newest.clone();
-        // Files of one instant have these databases already, and no dump is of that instant.
+        // A point-in-time copy of the files already contains these databases, and the dumps are from a different
+        // moment.
         let instant = dumps_in_instant(&newest.attachments).unwrap_or_default();
         let is_needed = |name: &String| !instant.contains(&name.as_str());
         let failed_dumps = lost_dumps.extract_if(.., |(name, _)| !is_needed(name)).collect();
@@ -171,8 +172,8 @@ impl<'a> Job<'a> {
         }
     }
 
-    /// Takes no missing disk from an earlier snapshot if an installed system keeps its own files there, as in
-    /// /boot. As a source of that snapshot's part, the disk would count as named by the job.
+    /// Drops the fallback to an earlier snapshot for missing disks where an installed system keeps its own files, such
+    /// as /boot. Otherwise the disk would count as an explicit source of the job and be restored.
     pub fn spare_system(&mut self) {
         let named = self.newest.source_paths();
         // The patterns are built in, so they are valid.

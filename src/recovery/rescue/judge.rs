@@ -1,4 +1,4 @@
-//! Judges a recovery: compares the restored files, and turns the record of a plan's run into findings.
+//! Evaluates a recovery: compares the restored files, and turns the record of a plan's run into findings.
 
 use std::collections::BTreeMap;
 
@@ -174,7 +174,7 @@ pub fn take_times(record: &RunRecord, rehearsal: &mut Rehearsal) {
     rehearsal.rto_seconds = rehearsal.machine_seconds + rehearsal.waited_seconds;
 }
 
-/// Checks everything in the rehearsal except the files, and records the times.
+/// Evaluates all steps except the file restores, and records the times.
 pub fn judge(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
     take_times(record, rehearsal);
     for (step, known) in plan.content.steps.iter().zip(&record.steps) {
@@ -258,7 +258,8 @@ fn note_unloaded(plan: &Plan, dump: &str, steps: &[Attempt<'_>], rehearsal: &mut
     }
 }
 
-/// Adds what was compared of `dump`, all of whose steps are done. A rebuild loads no dump whole but into a file.
+/// Adds what was compared of `dump`, all of whose steps are done. In a rebuild, a dump that is loaded in one piece
+/// always becomes a file.
 fn count_loaded(dump: &str, steps: &[Attempt<'_>], is_rebuild: bool, rehearsal: &mut Rehearsal) {
     let check = check_of(dump);
     let has = |is: fn(&Task) -> bool| steps.iter().any(|one| is(one.task));

@@ -1,6 +1,6 @@
 //! Finds the paths of a snapshot that are not restored because the target's system keeps its own.
 //!
-//! Packages bring most of them back, but not the files that people have put there, so the report names them.
+//! Packages reinstall most of them, but not files that users added there, so the report lists them.
 
 use std::path::{Path, PathBuf};
 

@@ -1,14 +1,14 @@
 //! The recovery of a lost host, which drills rehearse. Every job of the host is restored and
 //! compared, then its databases are loaded.
 //!
-//! Each host has one plan, which is shown like any other: `host` and `file` make it, and `run` applies it.
-//! Jobs are restored one after the other, the oldest data first: if two of them have the same file, the newer
-//! version remains. Each job is compared right after it was restored, before anything can change its files.
+//! Each host has one plan, which is shown like any other: `host` composes it, and `run` applies it. Jobs are restored
+//! one after the other, the oldest data first: if two of them have the same file, the newer version remains. Each job
+//! is compared right after it was restored, before anything can change its files.
 //!
-//! A rescue that continues after an interruption relies on nothing that it did before. It builds new plans
-//! for the target as it is now, restores whatever is missing or differs, and compares everything. `state`
-//! only remembers which snapshots are used, and which databases did not exist before. A rescue that is
-//! repeated loads the databases that an earlier one did not, and only compares the others (`again`).
+//! A rescue that continues after an interruption relies on nothing that it did before. It builds new plans for the
+//! target as it is now, restores whatever is missing or differs, and compares everything. `state` only remembers which
+//! snapshots are used, and which databases did not exist before. A rescue that is repeated loads the databases that an
+//! earlier one did not, and only compares the others.
 
 mod again;
 pub mod compare;

@@ -1,8 +1,8 @@
-//! Brings a compose project back on the running system, as a whole or not at all.
+//! Restores a compose project on the running system, completely or not at all.
 //!
-//! `start` decides from what this machine has of it. `files` creates its volumes and restores its files. `steps` then has
-//! compose create the containers from the recorded images, loads the dumps that the files do not replace, and starts it.
-//! A drill takes those same steps in a sandbox.
+//! `start` decides what to do from the project's existing containers and data on this machine. `files` creates its
+//! volumes and restores its files. `steps` then has compose create the containers from the recorded images, loads the
+//! dumps that the files do not replace, and starts it. A drill takes those same steps in a sandbox.
 
 mod components;
 mod files;
@@ -38,7 +38,7 @@ use crate::rescue::record::{Finding, Problem, Rehearsal, Verdict};
 /// The id of the action that stops a project for `--replace`.
 pub const STOP: &str = "stop";
 
-/// The project of `snapshot`, if it has one and may be run here. Otherwise `job` is told why not.
+/// The project of `snapshot`, if it has one and may be run here. Otherwise the reason is added to `job` as a finding.
 pub fn read(
     context: &Context<'_>,
     snapshot: &Snapshot,
@@ -77,7 +77,7 @@ pub fn kind_in(context: &Context<'_>, snapshot: &Snapshot, path: &Path) -> Optio
     Some(entry_in(context, snapshot, path)?.map_or(EntryKind::Dir, |entry| entry.kind))
 }
 
-/// Its entry there; the root has none.
+/// The entry of `snapshot` at `path`, if that lies in its sources; the root has no entry.
 fn entry_in(context: &Context<'_>, snapshot: &Snapshot, path: &Path) -> Option<Option<Entry>> {
     snapshot.source_paths().iter().find(|source| path.starts_with(source))?;
     let (reading, path) =
@@ -85,7 +85,7 @@ fn entry_in(context: &Context<'_>, snapshot: &Snapshot, path: &Path) -> Option<O
     look_up(&reading, &root_of(snapshot).ok()?, &path).ok()
 }
 
-/// Tells `job` of the containers that are not started: those that compose cannot create, and those that did not run at the
+/// Reports the containers that are not started: those that compose cannot create, and those that did not run at the
 /// backup. Their files are restored.
 pub fn note_unstarted(record: &Record, job: &mut Rehearsal) {
     for one in
@@ -117,20 +117,22 @@ pub struct Wishes {
     pub configures: bool,
 }
 
-/// A project, and what this machine has of it.
+/// A compose project to restore, with its current state on this machine.
 pub struct Project {
     record: Record,
     /// `None` if only the files can be restored.
     runtime: Option<Runtime>,
-    /// True if the runtime has yet to be installed or configured, so that nothing can be asked of it yet.
+    /// True if the runtime has yet to be installed or configured, so it cannot be queried yet.
     is_awaited: bool,
-    /// The call of compose for this project; `None` if there is none.
+    /// The compose command for this project; `None` if there is none.
     compose: Option<Vec<String>>,
     /// The project's containers on this machine.
     present: Vec<Container>,
-    /// A compose file with the recorded images of services for which the project's own files name others, and its text.
+    /// The path and text of an override file that pins services to their recorded images, where the project's own files
+    /// name other images.
     pins: Option<(PathBuf, String)>,
-    /// Files that compose reads unasked, and that were added since the snapshot. They would undo `--replace` at the next start.
+    /// Override files that compose reads implicitly, and that were added since the snapshot. They would undo
+    /// `--replace` at the next start.
     overrides: BTreeSet<PathBuf>,
     places: Places,
     start: Start,
@@ -138,7 +140,7 @@ pub struct Project {
 }
 
 impl Project {
-    /// Looks at this machine. What cannot be done here becomes a finding of `job`.
+    /// Inspects the project's state on this machine. What cannot be done here becomes a finding of `job`.
     pub fn here(
         context: &Context<'_>,
         mut record: Record,
@@ -165,7 +167,7 @@ impl Project {
         let present =
             found.as_ref().and_then(|(runtime, _)| runtime.containers(&["--filter", &label]).ok()?);
         let present = present.unwrap_or_default();
-        // A service that was stopped for the backup, and runs now, must not be down after going back.
+        // A service that was stopped for the backup, and runs now, must not be left down after the rollback.
         if wishes.replaces && !record.is_stopped() {
             for one in record
                 .containers
@@ -176,7 +178,7 @@ impl Project {
             }
         }
         let installed = found.as_ref().and_then(|(runtime, _)| runtime.compose());
-        // It may come with the packages or with the files.
+        // Compose may be installed later, with the packages or the files.
         let program = installed
             .unwrap_or_else(|| if wishes.installs { record.compose_program.clone() } else { Vec::new() });
         let compose = record.compose_call(&program).filter(|_| runtime.is_some());
@@ -226,8 +228,8 @@ impl Project {
         project
     }
 
-    /// For `--replace`, finds what others use too and what was added since the snapshot, and tells `job` of it. Fails if the
-    /// project cannot be replaced whole.
+    /// For `--replace`, finds shared paths and anything added since the snapshot, and reports them in `job`. Fails if
+    /// the project cannot be replaced completely.
     fn prepare_replacement(
         &mut self,
         context: &Context<'_>,
@@ -334,8 +336,8 @@ impl Project {
         }
     }
 
-    /// Where the project's own data lie in snapshots. No other job may restore them, for they are of another moment.
-    /// A project that is left alone keeps its compose files and the mounts beside them too.
+    /// Where the project's own data lie in snapshots. No other job may restore them, because its copy is from a
+    /// different point in time. A project that is left alone keeps its compose files and the mounts beside them too.
     pub fn own_data(&self) -> Vec<PathBuf> {
         let (record, mut own) = (&self.record, self.places.own.clone());
         if matches!(self.start, Start::Leave | Start::Refuse) {
@@ -366,7 +368,8 @@ impl Project {
     }
 }
 
-/// Tells `job` if the restored settings will make the runtime look for its volumes elsewhere than in `store`.
+/// Adds a finding to `job` if the restored settings will make the runtime look for its volumes elsewhere than in
+/// `store`.
 fn warn_of_other_store(record: &Record, store: &Path, job: &mut Rehearsal) {
     let mut volumes = record.volumes.iter().filter(|saved| saved.volume.backing() == Backing::Runtime);
     if volumes.any(|saved| !Path::new(&saved.volume.path).starts_with(store)) {

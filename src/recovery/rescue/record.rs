@@ -1,4 +1,4 @@
-//! The result of one recovery, real or rehearsed, as data: what was restored, compared, measured and found.
+//! The result of one recovery, in a rescue or a drill, as data: what was restored, compared, measured and found.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ pub const RECOVERY_TIME: &str = "recovery time";
 /// Maximum number of exclude patterns listed in a summary.
 const PATTERNS_NAMED_MAX: usize = 5;
 
-/// One snapshot, or one plan, that was restored.
+/// The result of recovering one job or one plan.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Rehearsal {
     /// `HOST/JOB`, or the plan's name.
@@ -34,7 +34,8 @@ pub struct Rehearsal {
     pub plan: String,
     /// Names of the checks that were made: `files`, `database NAME`, `recovery time`, …
     pub checks: Vec<String>,
-    /// The result of each check, and those that were left out without making the recovery partial. Complete after `judge`.
+    /// The result of each check, and those that were left out without making the recovery partial. Complete once the
+    /// objectives have been evaluated.
     #[serde(default)]
     pub results: Vec<CheckRecord>,
     /// The databases whose own files were read and found intact, for the summary.
@@ -61,7 +62,7 @@ pub struct Rehearsal {
     /// The mount points of the file systems that have survived, and that a rebuild has left as they are.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub survived: Vec<String>,
-    /// What the lost machine had, and no job has saved.
+    /// Data of the lost machine that no job backed up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_backed_up: Vec<String>,
     /// How the machine has started, in a drill that boots.
@@ -82,21 +83,21 @@ pub struct Rehearsal {
     pub more_findings: u64,
 }
 
-/// What was seen of a machine that was started from its backup.
+/// The result of booting a machine from its backup.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Boot {
     /// `BIOS` or `UEFI`.
     pub firmware: String,
     pub has_kvm: bool,
-    /// What has rebuilt it, in words; `None` for a saved disk.
+    /// A description of the system that rebuilt it; `None` for a saved disk.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rebuilt_by: Option<String>,
-    /// How it has shown that it was up; `None` if it never came up.
+    /// The evidence that it was up; `None` if it never came up.
     pub sign: Option<String>,
-    /// From switching it on until it was up, or was given up.
+    /// The time from power-on until it was up or the drill gave up.
     pub seconds: f64,
     pub failed_units: Vec<String>,
-    /// Those that had failed on the original at the time of its backup.
+    /// The units that had failed on the original at the time of its backup.
     pub failed_before: Vec<String>,
     /// The end of what it wrote to its serial console.
     pub console: String,
@@ -176,10 +177,10 @@ pub struct Finding {
     /// True if the check could not run, so that nothing is known to be wrong.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_not_checked: bool,
-    /// `what` for the program; a stored record has only the text.
+    /// The structured form of `what`; not stored.
     #[serde(skip)]
     pub subject: Subject,
-    /// `why` for the program; a stored record has only the text.
+    /// The structured form of `why`; not stored.
     #[serde(skip)]
     pub problem: Problem,
 }
@@ -196,7 +197,7 @@ pub enum Subject {
     Dump(String),
 }
 
-/// What is wrong, as far as the next step depends on it.
+/// The cause of a finding, which determines the advice given.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Problem {
     #[default]
@@ -326,7 +327,7 @@ impl Rehearsal {
         self.not_compared.extend((!patterns.is_empty()).then_some(whole));
     }
 
-    /// Like `leave`, for a database file at the target.
+    /// Records that a database file at the target was skipped because it is in use.
     pub fn leave_file(&mut self, file: PathBuf) {
         self.leave(ExactPath(file.clone()).to_string());
         self.files_in_use.push(file);

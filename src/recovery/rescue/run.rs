@@ -15,9 +15,9 @@ use crate::rescue::record::{Finding, Problem, Rehearsal, Verdict};
 use crate::rescue::state::{Loading, Loads, loading_of};
 use crate::rescue::{again, project};
 
-/// Runs the plan of `host`, and compares each job right after it was restored. `begins` receives the dumps
-/// that are about to be loaded, whose databases do not exist yet. Returns what was loaded, or `None` if a
-/// step waits for a person, so that the rescue is not over.
+/// Runs the plan of `host`, and compares each job right after it was restored. The callback receives the dumps that are
+/// about to be loaded, whose databases do not exist yet. Returns what was loaded, or `None` if a step waits for a
+/// person, so that the rescue is not over.
 pub fn execute(
     context: &Context<'_>,
     host: &mut Host,
@@ -84,8 +84,8 @@ fn late(steps: &[Step]) -> BTreeSet<&str> {
     late
 }
 
-/// Applies the plan, and continues after failed steps. Failures to set up the machine, such as an unavailable
-/// package, become findings; files and databases are judged elsewhere.
+/// Applies the plan, and continues after failed steps. Failures to set up the machine, such as an unavailable package,
+/// become findings; files and databases are evaluated elsewhere.
 fn apply_despite_failures(
     context: &Context<'_>,
     plan: &Plan,
@@ -119,13 +119,13 @@ fn apply_despite_failures(
         if !goes_on {
             return Ok(record);
         }
-        // A run has ended once every step has had its turn, and the next would do all of them again.
+        // A run ends once every step has been attempted, and the next run would repeat them all.
         done = record.steps.into_iter().filter(StepRecord::is_done).collect();
         options.assume_done.extend(done.iter().map(|known| known.id.clone()));
     }
 }
 
-/// The steps that are passed over when `failed` fails. Nothing is written to a project that may still be running.
+/// The steps that are skipped when `failed` fails. Nothing is written to a project that may still be running.
 fn given_up_with(failed: &Step, steps: &[Step]) -> Vec<String> {
     let mut ids = vec![failed.id.clone()];
     let is_stop = failed.id.rsplit('/').next() == Some(project::STOP);

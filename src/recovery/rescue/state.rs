@@ -1,8 +1,8 @@
 //! Unfinished rescues, as local files: `rescues/<id>.json` in the state directory. When a rescue ends, it
 //! leaves a signed record, like a drill, and its file is removed.
 //!
-//! What rescues have loaded into database servers is remembered for good, so that a repeated rescue loads
-//! exactly the rest.
+//! What rescues have loaded into database servers is recorded permanently, so that a repeated rescue loads exactly the
+//! rest.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -58,7 +58,8 @@ pub struct Rescue {
     /// The time of `--before`, up to which the log of databases is replayed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Timestamp>,
-    /// Whether projects that have data on this machine go back to their snapshots. Each session has to ask for it.
+    /// Whether projects that have data on this machine are rolled back to their snapshots. Must be requested in each
+    /// session.
     #[serde(skip)]
     pub replaces: bool,
     /// The plan ids from the rescue's last session.

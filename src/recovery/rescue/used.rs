@@ -1,13 +1,12 @@
 //! Finds databases that have been used since an earlier rescue restored them, so that they are not
 //! overwritten.
 //!
-//! A finished rescue leaves a timestamped mark for each job and target. A database is in use if its file or
-//! log has changed since then. A later rescue changes files too, so before it writes, it replaces the
-//! timestamp with a list of the databases in use. If that rescue is interrupted, unlisted databases are
-//! judged by their contents.
+//! A finished rescue leaves a timestamped marker for each job and target. A database is in use if its file or log has
+//! changed since then. A later rescue changes files too, so before it writes, it replaces the timestamp with a list of
+//! the databases in use. If that rescue is interrupted, unlisted databases are checked by their contents.
 //!
-//! An existing database file with no mark is also left alone, just like an existing database in a server,
-//! because the marks may have been lost.
+//! An existing database file with no marker is also left alone, just like an existing database in a server, because the
+//! markers may have been lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -26,7 +25,7 @@ use crate::rescue::error::RescueError;
 use crate::rescue::record::{Finding, Problem, Rehearsal, Subject};
 use crate::rescue::state::{Loading, loading_of};
 
-/// The file with all marks, in the state directory.
+/// The file with all markers, in the state directory.
 const RESTORED: &str = "restored.json";
 const RESTORED_MAX_BYTES: u64 = 16 << 20;
 /// The finding about a database file that no rescue is known to have restored.
@@ -60,7 +59,7 @@ pub struct Mark {
 }
 
 impl Mark {
-    /// The mark of `job` while it is being restored.
+    /// The marker of `job` while it is being restored.
     fn of(job: &Rehearsal) -> Self {
         let taken = job.findings.iter().filter_map(|finding| match &finding.problem {
             Problem::Taken(file) => Some(ExactPath(file.clone())),
@@ -169,7 +168,7 @@ pub fn find(
     found
 }
 
-/// The place under `root` of `below`, a path in a snapshot.
+/// Maps the snapshot path `below` to its location under `root`.
 pub fn file_of(root: impl AsRef<Path>, below: &Path) -> PathBuf {
     root.as_ref().components().chain(below.components().filter(|name| *name != Component::RootDir)).collect()
 }
@@ -201,8 +200,8 @@ fn is_redis(file: &Path) -> bool {
     file.extension().is_some_and(|end| end == "rdb") || file.ends_with("appendonlydir")
 }
 
-/// Records that a rescue is about to write the files of `jobs`. Returns the previous marks, which [`write`]
-/// can put back if nothing gets written.
+/// Records that a rescue is about to write the files of `jobs`. Returns the previous markers, which [`write`] can put
+/// back if nothing gets written.
 pub fn begin(jobs: &[Rehearsal], state_dir: &Path) -> Result<Vec<Mark>, RescueError> {
     let before = read(state_dir);
     let mut marks = before.clone();

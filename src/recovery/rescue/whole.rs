@@ -31,7 +31,7 @@ pub fn is_selected(name: &str, snapshot: &Snapshot) -> bool {
         || name_of(snapshot) == name
 }
 
-/// A rehearsal of `snapshot` that has not started.
+/// An empty result for the recovery of `snapshot`.
 pub fn of_nothing(snapshot: &Snapshot) -> Rehearsal {
     let tested = Tested { id: snapshot.id, host: snapshot.host.clone(), time: snapshot.time };
     let (name, plan) = (name_of(snapshot), fingerprint(snapshot));
@@ -48,7 +48,7 @@ fn paths(snapshot: &Snapshot) -> Vec<ExactPath> {
     sources.into_iter().map(ExactPath).collect()
 }
 
-/// The dumps of `snapshot`, each with its place among the attachments.
+/// The dumps of `snapshot`, each with its index among the attachments.
 fn dumps(snapshot: &Snapshot) -> impl Iterator<Item = (usize, &Attachment)> {
     snapshot.attachments.iter().enumerate().filter(|(_, one)| one.kind == KIND_DATABASE)
 }
@@ -88,7 +88,7 @@ impl<'a> Components<'a> {
 
 /// A hash of what a recovery of `snapshot` involves; a job needs a new drill when it changes.
 ///
-/// Signed records of drills hold this hash, so the text that is hashed must stay as it is. Nothing reads it.
+/// Signed records of drills hold this hash, so the text that is hashed must stay as it is. That text is never parsed.
 pub fn fingerprint(snapshot: &Snapshot) -> String {
     let json = |text: &str| serde_json::Value::from(text).to_string();
     let paths: Vec<String> = paths(snapshot).iter().map(|path| json(&show_path(bytes_of(path)))).collect();

@@ -104,7 +104,7 @@ impl Archive {
         Ok(found.record.body)
     }
 
-    /// Claims a runbook for a run. Fails if another run holds the claim, unless `pass_over` is set.
+    /// Claims a runbook for a run. Fails if another run holds the claim, unless `force` is set.
     pub fn claim(
         &self,
         runbook: &str,
@@ -149,7 +149,7 @@ impl Archive {
             };
             let key = claim_key(runbook, standing.number)?;
             match self.put(&key, Audience::Everyone, time, &Claim { released: true, ..present }) {
-                // Look again: either somebody else now holds the claim, or the next number must be tried.
+                // Check again: either somebody else now holds the claim, or the next number must be tried.
                 Err(EvidenceError::Taken { .. }) => {}
                 result => return result,
             }

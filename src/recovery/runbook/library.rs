@@ -43,7 +43,7 @@ pub struct Fetched {
     pub time: Timestamp,
 }
 
-/// The name of a runbook or a file, and how its copying has ended.
+/// The name of a runbook or a file, and the result of copying it.
 pub type Copied = (String, Result<(), EvidenceError>);
 
 /// Whether `name` is a valid runbook name. Names are used in file names and object keys.
@@ -131,13 +131,14 @@ pub fn publish(
     time: Timestamp,
 ) -> Result<(u64, bool), EvidenceError> {
     let published = store(repository.client(), repository.keyring(), host, name, text, time)?;
-    // Best effort: without the note, `check` detects a deletion only after it has seen the object.
+    // Best effort: without this record, `check` detects a deletion only after it has seen the object.
     let _ = noted::note(&repository.history_dir(), [key_of(name, published.0)?.to_string()]);
     Ok(published)
 }
 
-/// Publishes in `target` the newest version of each runbook, and of each file of a host that `is_wanted`, that `source` has.
-/// One that was published in `target` later stays. Returns the names that were new there, or would be.
+/// Copies the newest version of each runbook from `source` to `target`, and of each host file whose host `is_wanted`
+/// accepts. A version that was published later in `target` is kept. Returns the names that were copied, or would be in
+/// a dry run.
 pub fn copy(
     (source, target): (&Repository, &Repository),
     is_wanted: impl Fn(&str) -> bool,

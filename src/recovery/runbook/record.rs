@@ -21,7 +21,7 @@ pub const SCHEMA: &str = "lifeboat.run/1";
 pub enum Mode {
     #[default]
     Live,
-    /// A rehearsal, whose messages are marked as such.
+    /// A drill, whose messages are marked as such.
     Drill,
 }
 
@@ -52,7 +52,7 @@ pub struct Header {
     pub tool: String,
 }
 
-/// The `by` of a step that went on because nobody answered. These words are stored data.
+/// The `by` of a step that continued because nobody answered. This string is stored in journals.
 pub const BY_TIME_OUT: &str = "time-out";
 
 /// The kind of answer that a question needs.
@@ -174,7 +174,7 @@ pub enum Skip {
 }
 
 impl Skip {
-    /// Decodes the `error` of a skipped step in a journal that has no `skip`. These words are stored data.
+    /// Decodes the `error` of a skipped step in a journal that has no `skip`. These strings are stored in journals.
     pub fn of_older(error: &str) -> Self {
         match error {
             "this is a drill" => Skip::Drill,
@@ -218,7 +218,7 @@ impl RunEnd {
     }
 }
 
-/// How a step has ended.
+/// The result of a step.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Ended {
     pub step: String,

@@ -50,7 +50,7 @@ impl Runs {
         self.dir.join("serve.url")
     }
 
-    /// The URL of the server of answer links, while one runs.
+    /// The URL of the answer link server, if it is running.
     pub fn served_url(&self) -> Option<String> {
         let url = String::from_utf8(read_bounded(&self.serve_file(), ADDRESS_MAX_BYTES).ok()?).ok()?;
         Some(url.trim().to_owned()).filter(|url| !url.is_empty())

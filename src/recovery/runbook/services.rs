@@ -55,7 +55,7 @@ pub trait Services: Sync {
 
     fn secret(&self, source: &SecretSource) -> Result<SecretText, String>;
 
-    /// What `~` stands for in the paths of steps.
+    /// The home directory that `~` expands to in step paths.
     fn home(&self) -> Home {
         Home::default()
     }

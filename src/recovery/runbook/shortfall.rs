@@ -5,17 +5,17 @@ use engine::text::format::counted;
 use serde_json::Value;
 
 const OWN_KINDS: [&str; 7] = ["recover", "backup", "restore", "rescue", "drill", "database", "plan"];
-/// Maximum entries of a restore that are named.
+/// Maximum unrestored entries listed by name.
 const NAMED_MAX: usize = 5;
 
-/// How a step that counts as done fell short.
+/// Why a step that counts as done was not a full success.
 pub struct Shortfall {
     pub kind: ErrorKind,
     pub why: String,
 }
 
 impl Shortfall {
-    /// The shortfall of a step of `step_kind`, whose command ended with `status` and printed `output`.
+    /// Classifies a step of `step_kind` whose command exited with `status` and printed `output`.
     pub fn of(step_kind: &str, status: Option<i64>, output: &Value) -> Option<Self> {
         let status = status.filter(|_| OWN_KINDS.contains(&step_kind))?;
         let kind = ErrorKind::ALL.into_iter().find(|kind| i64::from(kind.exit_status()) == status)?;
@@ -28,13 +28,14 @@ impl Shortfall {
         Some(Self { kind, why })
     }
 
-    /// The reason, if a part of the work is undone. A late or degraded step has done all of it.
+    /// The reason, if some of the work was not done. A late or degraded step has completed its work.
     pub fn missing(self) -> Option<String> {
         matches!(self.kind, ErrorKind::Partial | ErrorKind::Damage).then_some(self.why)
     }
 }
 
-/// What a `lifeboat.restore/1` lacks. The journal keeps only the counts of a long one.
+/// Describes what a `lifeboat.restore/1` result reports as not restored. For a long result, the journal keeps only the
+/// counts.
 fn not_restored(restore: &Value) -> String {
     let list = |name: &str| restore[name].as_array().cloned().unwrap_or_default();
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();

@@ -321,13 +321,14 @@ impl StepState {
         self.progress == Progress::Ended(StepEnd::Skipped) && self.skip == Some(Skip::Blocked)
     }
 
-    /// Whether the step went on because nobody answered, and not on the word of a person of that name.
+    /// Whether the step continued because nobody answered. A person who answers under the name "time-out" does not
+    /// count.
     pub fn has_timed_out(&self) -> bool {
         let mut answers = self.asked.iter().flat_map(|asked| &asked.answers);
         self.by.as_deref() == Some(BY_TIME_OUT) && answers.all(|answer| answer.by != BY_TIME_OUT)
     }
 
-    /// How the step fell short, if it counts as done.
+    /// Why the step was not a full success, if it counts as done.
     pub fn shortfall(&self) -> Option<Shortfall> {
         let is_done = self.progress == Progress::Ended(StepEnd::Done);
         Shortfall::of(&self.kind, self.status.filter(|_| is_done), &self.output)

@@ -83,8 +83,8 @@ impl Calendar {
         days.filter(|day| self.days.runs_on(*day)).flat_map(of_day).filter(move |run| *run > seconds)
     }
 
-    /// The schedule of `forget` for a job with this one: weekly, unless there are several backups a day. One
-    /// run forgets only a limited number of snapshots, so a week of those would pile up.
+    /// The schedule of `forget` for a job with this backup schedule: weekly, unless there are several backups a day.
+    /// One run forgets only a limited number of snapshots, so a week of those would pile up.
     pub fn forgetting(&self) -> &'static str {
         if self.times.len() > 1 { FORGET_DAILY } else { FORGET_WEEKLY }
     }

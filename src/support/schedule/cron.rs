@@ -20,7 +20,8 @@ pub struct Expression {
     takes_either: bool,
 }
 
-/// The five fields of `text`, which is in lower case, with numbers for names: not every cron takes those in lists.
+/// The five fields of `text`, which is in lower case, with names replaced by numbers, because not every cron accepts
+/// names in lists.
 pub fn normalise(text: &str) -> Result<String, String> {
     let text = match text {
         "@hourly" => "0 * * * *",

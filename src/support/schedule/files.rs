@@ -19,7 +19,7 @@ pub const CRON_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/
 const KEEP_SERVERS: &str = "# A server that a hook has started must outlive the backup.\nKillMode=process\n";
 const RESUME: &str = "# Resumes the project even if every process of the backup was killed.\n\
     ExecStopPost=-/bin/sh -c 'test ! -e \"$$1\" || sh \"$$1\" orphaned' sh";
-/// What it takes to write among the files of other users, and to give them access to new ones.
+/// The capabilities needed to write in other users' directories, and to give those users access to new files.
 const GUEST: &str = " CAP_CHOWN CAP_FSETID CAP_DAC_OVERRIDE";
 const SERVICE: &str = include_str!("lifeboat.service");
 const TIMER: &str = include_str!("lifeboat.timer");
@@ -153,7 +153,7 @@ impl Task {
         format!("{}\n", text.trim_end())
     }
 
-    /// The command with which cron runs the task, as a crontab spells it.
+    /// The command with which cron runs the task, in crontab syntax.
     pub fn cron_command(&self, installation: &Installation) -> String {
         let word = |path: &Path| quote::cron_word(&path.to_string_lossy());
         let lock = word(&installation.state_dir.join(format!("schedule-{}.lock", self.name)));

@@ -1,7 +1,7 @@
 //! Quotes names and paths for systemd units and cron files, and reads them back.
 //!
-//! Both formats are made of lines, and neither can hold a control character in every place where a path
-//! stands. Callers refuse such paths first, with [`can_hold`].
+//! Both formats are made of lines, and neither allows control characters everywhere that a path can appear. Callers
+//! refuse such paths first, with [`can_hold`].
 
 use std::path::Path;
 
@@ -26,7 +26,7 @@ pub fn unit_argument(word: &str) -> String {
     unit_word(&word.replace('$', "$$"))
 }
 
-/// Undoes [`unit_word`], given what stands between the quotes.
+/// Undoes [`unit_word`], given the text between the quotes.
 pub fn of_unit_word(inside: &str) -> String {
     let mut chars = inside.chars();
     std::iter::from_fn(|| {
@@ -35,8 +35,8 @@ pub fn of_unit_word(inside: &str) -> String {
     .collect()
 }
 
-/// One word of a command in a crontab. Cron ends the command at `%`, and has its own ideas about a backslash
-/// before `%` or another backslash, so none stands there.
+/// One word of a command in a crontab. Cron ends the command at `%`, and treats a backslash before `%` or another
+/// backslash specially, so literal backslashes never appear there.
 pub fn cron_word(word: &str) -> String {
     let mut quoted = "'".to_owned();
     for c in word.chars() {

@@ -1,4 +1,4 @@
-//! Finds all mistakes in a file at once, each with its position.
+//! Finds all errors in a file at once, each with its position.
 //!
 //! Parsing continues after an error, and everything that could be parsed is checked against the schema, so
 //! that people correct a file once and not ten times.
@@ -18,7 +18,7 @@ use crate::schema::{Field, Kind, doubts, either};
 pub type Key<'i> = Spanned<DeString<'i>>;
 pub type Value<'i> = Spanned<DeValue<'i>>;
 
-/// Parses as much of the file as possible, and finds the mistakes and warnings that the schema alone can.
+/// Parses as much of the file as possible, and finds the errors and warnings that the schema alone can.
 pub fn parse<'s>(source: &'s str, fields: &[Field]) -> (Spanned<DeTable<'s>>, Vec<Mistake>) {
     let (document, errors) = DeTable::parse_recoverable(source);
     if let Some(mistake) = unclosed(&errors) {
@@ -32,7 +32,7 @@ pub fn parse<'s>(source: &'s str, fields: &[Field]) -> (Spanned<DeTable<'s>>, Ve
     (document, mistakes)
 }
 
-/// Deserialises the file if it has no mistakes; otherwise returns all the mistakes in line order.
+/// Deserialises the file if it has no errors; otherwise returns them all in line order.
 pub fn finish<T: DeserializeOwned>(source: &str, mut mistakes: Vec<Mistake>) -> Result<T, Vec<Mistake>> {
     mistakes.retain(|mistake| !mistake.is_warning);
     if mistakes.is_empty() {
@@ -44,7 +44,7 @@ pub fn finish<T: DeserializeOwned>(source: &str, mut mistakes: Vec<Mistake>) -> 
     Err(in_order(source, only_first(mistakes)))
 }
 
-/// Keeps one mistake per position, because the schema check also fails wherever the parser did.
+/// Keeps one error per position, because the schema check also fails wherever the parser did.
 fn only_first(mut mistakes: Vec<Mistake>) -> Vec<Mistake> {
     let mut seen = BTreeSet::new();
     mistakes.retain(|mistake| seen.insert(mistake.span.start));
@@ -71,7 +71,8 @@ fn of_parser(error: &toml::de::Error) -> Mistake {
     Mistake::at(error.span().unwrap_or(0..0), error.message().lines().next().unwrap_or("not TOML"))
 }
 
-/// Names what a word processor has put in the place of `mistake`, because it looks right on the screen.
+/// Explains an error caused by a typographic quote or an invisible space from a word processor, since these look
+/// correct on screen.
 fn explain(mistake: Mistake, source: &str) -> Mistake {
     let why = match source.get(mistake.span.start..).and_then(|rest| rest.chars().next()) {
         Some('“' | '”' | '„' | '‘' | '’') => "this is a typographic quote; write \" or '",
@@ -109,7 +110,7 @@ struct Walk<'a, 'i> {
 }
 
 impl Walk<'_, '_> {
-    /// True if no further mistake would be shown.
+    /// True if no further error would be shown.
     fn is_full(&self) -> bool {
         self.mistakes.len() > MISTAKES_MAX
     }
@@ -239,7 +240,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Warns if a valid value is hardly meant.
+    /// Warns if a valid value is probably unintended.
     fn question(&mut self, value: &Value<'_>, kind: Kind, name: &str) {
         let number = integer(value.get_ref()).map(|number| number.to_string());
         let Some(text) = value.get_ref().as_str().or(number.as_deref()) else { return };

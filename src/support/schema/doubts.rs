@@ -1,15 +1,15 @@
-//! Values that are valid, but that hardly anybody means: the one list, for files and for options.
+//! Lints for values that are valid but probably unintended, shared by files and command-line options.
 //!
-//! They get a warning, never a refusal, because refusing a configuration stops every backup. Each warning
-//! says how to write either meaning, so it can always be silenced.
+//! They get a warning, never an error, because rejecting a configuration stops every backup. Each warning says how to
+//! write either meaning, so it can always be silenced.
 
 use engine::base::{duration, saved, size};
 use engine::store::place::{self, Scheme};
 use engine::store::ssh::address::SshAddress;
 use engine::sys::home::{placeholder, unknown_user};
 
-/// Times that are counted in days, so that `6m` is meant as six months. An option counts as the key of the
-/// same name, unless it is listed with its dashes.
+/// Durations that are normally days or longer, so that `6m` probably means six months. An option counts as the key of
+/// the same name, unless it is listed with its dashes.
 const LONG: &[&str] = &[
     "boot_every",
     "check_every",
@@ -27,7 +27,7 @@ const LONG: &[&str] = &[
     "--window",
     "--within",
 ];
-/// More than ten years of months is meant as minutes.
+/// A larger count (over ten years in months) probably does mean minutes.
 const MONTHS_MAX: u64 = 120;
 
 /// Limits for which other programs take zero as "no limit" or "never".
@@ -52,7 +52,7 @@ const SIZES: &[&str] =
     &["exclude_larger_than", "limit_download", "limit_upload", "max_repack", "memory_limit"];
 const BARE_BYTES_MIN: u64 = 10_000;
 
-/// The doubt about `value`, given for the key or the `--option` called `name`.
+/// The warning, if any, about `value`, given for the key or the `--option` called `name`.
 pub fn of_value(name: &str, value: &str) -> Option<String> {
     let key = name.trim_start_matches("--").replace('-', "_");
     let is_among = |names: &[&str]| names.contains(&name) || names.contains(&key.as_str());
@@ -83,7 +83,7 @@ pub fn of_value(name: &str, value: &str) -> Option<String> {
     })
 }
 
-/// The doubt about a path or an address whose home directory has been written out.
+/// The warning, if any, about a path or URL whose home directory has been expanded.
 pub fn of_path(path: &str) -> Option<String> {
     // The options of an address may be secret.
     let path = path.split('?').next().unwrap_or(path);
@@ -101,7 +101,7 @@ pub fn of_path(path: &str) -> Option<String> {
     Some(format!("`{name}` in {path} is taken as it stands, and not replaced; write out what it stands for"))
 }
 
-/// Like [`of_path`], for a path as a file has it.
+/// Like [`of_path`], for a path as written in a file, before expansion.
 pub fn of_written_path(path: &str) -> Option<String> {
     if path != path.trim() {
         return Some(format!("the spaces around \"{path}\" are taken as part of the path"));

@@ -1,4 +1,4 @@
-//! A mistake in a hand-written file: where it is, what is wrong, and how to correct it.
+//! An error in a hand-written file: where it is, what is wrong, and how to correct it.
 
 use std::fmt::Write as _;
 use std::ops::Range;
@@ -10,16 +10,16 @@ use engine::text::style::Style;
 use engine::text::{escape, format};
 use serde::Serialize;
 
-/// The most mistakes, and the most warnings, that are shown for one file.
+/// Maximum errors, and maximum warnings, shown for one file.
 pub const MISTAKES_MAX: usize = 100;
-/// The most characters of a line that are shown before a mistake, and from it on.
+/// Maximum characters of a source line shown before the error, and again from the error onward.
 const EXCERPT_MAX_CHARS: usize = 160;
 const MESSAGE_MAX_CHARS: usize = 1000;
 /// Bounds on the work for one suggestion.
 const CANDIDATES_MAX: usize = 2000;
 const NAME_MAX_BYTES: usize = 128;
 
-/// A mistake, or a warning about something that works but is probably not intended.
+/// An error, or a warning about something that works but is probably not intended.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Mistake {
     /// Counted from 1.
@@ -41,13 +41,13 @@ pub struct Mistake {
     pub is_warning: bool,
     #[serde(skip)]
     source_line: String,
-    /// The part of `source_line` before the mistake.
+    /// The part of `source_line` before the error.
     #[serde(skip)]
     before: String,
 }
 
 impl Mistake {
-    /// A mistake at `span` (bytes), without line and column until [`in_order`] adds them.
+    /// An error at `span` (bytes), without line and column until [`in_order`] adds them.
     pub fn at(span: Range<usize>, message: impl Into<String>) -> Self {
         Self { span, message: message.into(), ..Self::default() }
     }
@@ -93,7 +93,7 @@ impl Mistake {
         format!("{}:{}: {}", escape::path(file), self.line, self.message)
     }
 
-    /// Renders the position and message, the source line with the mistake underlined, and any advice.
+    /// Renders the position and message, the source line with the error underlined, and any advice.
     pub fn for_people(&self, file: &Path, style: Style) -> String {
         let place = format!("{}:{}:{}:", escape::path(file), self.line, self.column);
         let warning = if self.is_warning { "warning: " } else { "" };
@@ -117,8 +117,8 @@ impl Mistake {
 /// Prefixes of the parser's messages about unclosed brackets.
 pub const UNCLOSED: [&str; 2] = ["unclosed array", "unclosed inline table"];
 
-/// Adds lines and columns to `mistakes` and sorts them. Those beyond [`MISTAKES_MAX`] become one
-/// that says so, and an unclosed bracket suppresses all the others.
+/// Adds lines and columns to the diagnostics and sorts them. Those beyond [`MISTAKES_MAX`] become one that says so, and
+/// an unclosed bracket suppresses all the others.
 pub fn in_order(source: &str, mut mistakes: Vec<Mistake>) -> Vec<Mistake> {
     let is_unclosed =
         |mistake: &Mistake| UNCLOSED.iter().any(|beginning| mistake.message.starts_with(beginning));

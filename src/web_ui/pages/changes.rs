@@ -116,7 +116,8 @@ fn row(
     ]
 }
 
-/// True if what the snapshot lacks at `spot` may well have been on the host. `last` keeps one folder's record.
+/// True if the missing entry may have existed on the host, but was not backed up. `last` caches the record of one
+/// folder.
 fn is_left_out(
     visit: &Visit<'_>,
     spot: &Spot<'_>,

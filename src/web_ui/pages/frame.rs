@@ -1,4 +1,4 @@
-//! What pages have in common: where the visitor is, the way to other snapshots, warnings, and the command.
+//! What pages have in common: breadcrumbs, navigation between snapshots, warnings, and the restore command.
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
@@ -122,7 +122,7 @@ pub fn pager(previous: Option<String>, next: Option<String>) -> String {
     format!("<p class=\"row\">{previous}{next}</p>")
 }
 
-/// The fields by which a form stays at `spot`.
+/// The hidden fields that carry `spot` through a form.
 pub fn fields(spot: &Spot<'_>) -> String {
     hidden("s", spot.shown.snapshot.id.to_string().as_bytes()) + &hidden("path", &spot.path.to_bytes())
 }
@@ -136,7 +136,7 @@ pub fn search_form(visit: &Visit<'_>, spot: &Spot<'_>) -> String {
     )
 }
 
-/// The way from the start to `host`, and on to the folder above `spot`.
+/// Links from the start page to `host`, and on to the parent folder of `spot`.
 pub fn crumbs(visit: &Visit<'_>, host: &str, spot: Option<&Spot<'_>>, page: &str) -> String {
     let mut steps = Vec::new();
     let mut at = spot.cloned();
@@ -217,7 +217,7 @@ pub fn command(visit: &Visit<'_>, spot: &Spot<'_>) -> String {
     )
 }
 
-/// Adds the heading, and what holds for the whole site.
+/// Adds the heading, site-wide warnings and the footer.
 pub fn whole(visit: &Visit<'_>, title: &str, top: &str, body: &str) -> Page {
     let warnings = [
         (!visit.can_download(), NO_CONTENTS),

@@ -1,7 +1,7 @@
 //! What makes a host's backups grow: a column for each day, and a bar for each folder.
 //!
-//! Data counts as new if the host's snapshots since just before the period lack it. Other hosts are not
-//! looked at: that would take long, and tell the visitor of a share what others have.
+//! Data counts as new if the host's snapshots since just before the period lack it. Other hosts are not looked at: that
+//! would take long, and reveal other hosts' data to the visitor of a share.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};

@@ -20,7 +20,7 @@ const TYPED_MAX_BYTES: usize = 1024;
 
 pub fn page(visit: &Visit<'_>) -> Result<Page, Refusal> {
     let spot = visit.spot()?;
-    // Of a path that was pasted, the name counts.
+    // If a path was pasted, search for its last component.
     let typed = visit.query.text("q").trim().rsplit('/').find(|name| !name.is_empty());
     let typed = typed
         .filter(|name| name.len() <= TYPED_MAX_BYTES)

@@ -12,7 +12,7 @@ use crate::pages::frame::{self, DAY_AND_MINUTE, calendar_href, link, local};
 use crate::visit::{Page, Visit};
 
 pub fn page(visit: &Visit<'_>) -> Page {
-    // Of a closed host only the name is known.
+    // For a host whose snapshots are not loaded yet, only the name is known.
     let mut saved: BTreeMap<&str, Option<(u64, Timestamp)>> =
         visit.catalogue.closed.keys().map(|host| (host.as_str(), None)).collect();
     for shown in &visit.catalogue.shown {

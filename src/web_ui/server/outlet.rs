@@ -1,5 +1,5 @@
-//! Where a download is written. Its response begins only with the second piece, so that an early failure can
-//! still be explained on a page, and a small file needs no place among the transfers.
+//! Where a download is written. Its response begins only with the second piece, so that an early failure can still be
+//! explained on a page, and a small file needs no transfer slot.
 
 use std::io::{self, Write};
 
@@ -10,7 +10,7 @@ use crate::download::Download;
 use crate::server::response::{self, Answer};
 use crate::transfer::{Transfer, Transfers};
 
-/// Odd, so that a tar archive that breaks off hardly ever ends between two blocks.
+/// An odd size, so that a truncated tar archive rarely ends on a block boundary.
 const PIECE_BYTES: usize = (512 << 10) + 1;
 
 /// The connection that waits for the head of its response.
@@ -28,12 +28,12 @@ impl Caller {
 pub struct Outlet<'a> {
     download: &'a Download,
     transfers: &'a Transfers,
-    /// Until the response has begun.
+    /// `None` once the response has begun.
     pub caller: Option<Caller>,
     transfer: Option<Transfer>,
     piece: Vec<u8>,
     written_bytes: u64,
-    /// What is being written for a second time, and dropped.
+    /// Bytes to discard after a rewind, because they were already written.
     repeated_bytes: u64,
 }
 

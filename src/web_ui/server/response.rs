@@ -20,7 +20,7 @@ pub type Content = Either<Full<Bytes>, Streamed>;
 pub type Answer = Response<Content>;
 
 static STYLE: LazyLock<String> = LazyLock::new(|| [html::STYLE, include_str!("../pages/style.css")].concat());
-/// Attributes give bars their lengths; nothing can be loaded through them.
+/// Inline style attributes are allowed because they size the bars; nothing can be loaded through them.
 static POLICY: LazyLock<String> = LazyLock::new(|| {
     let style = BASE64.encode(digest(&SHA256, STYLE.as_bytes()));
     format!(

@@ -1,4 +1,4 @@
-//! Answers one admitted request on a thread that may wait for the store.
+//! Handles one authorised request on a thread that may wait for the store.
 
 use std::sync::Arc;
 
@@ -70,7 +70,7 @@ impl Worker<'_> {
         });
         let (why, refusal) = match &written {
             Ok(Ok(bytes)) => return log(&format!("sent {bytes} bytes")),
-            // Before the response begins, only the lack of room can fail.
+            // Before the response begins, the only possible error is that no transfer slot is free.
             Ok(Err(error)) => (error.to_string(), &BUSY),
             Err(refusal @ Refusal::Unread(unread, _)) => (unread.why.clone(), refusal),
             Err(refusal) => ("the snapshot was forgotten and pruned".to_owned(), refusal),
@@ -82,7 +82,7 @@ impl Worker<'_> {
         }
     }
 
-    /// Runs `act`, and again if what looked like damage was a `prune`. Real damage is reported.
+    /// Runs `act`, and retries if apparent damage was caused by a concurrent `prune`. Real damage is reported.
     fn visit<T>(&self, mut act: impl FnMut(&Visit<'_>) -> Result<T, Refusal>) -> Result<T, Refusal> {
         let (site, catalogue, mut last) = (self.site, self.site.catalogue(), Err(Refusal::NotFound));
         let read = site.source.read(|indexed| {

@@ -1,4 +1,4 @@
-//! The mending that `repair` and `check --mend` share.
+//! Repairs objects from parity or redundant copies, for `repair` and `check --mend`.
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
@@ -17,10 +17,10 @@ use engine::store::error::StoreError;
 use engine::store::key::Key;
 use engine::text::format;
 
-/// Failures that are named; the findings list the objects of all.
+/// Maximum number of write failures to warn about. The findings list every affected object.
 const NAMED_MAX: usize = 3;
 
-/// Mends the objects `damaged` and those within `reach`, and warns of what cannot be written.
+/// Repairs the `damaged` objects and those selected by `reach`. Warns about objects that cannot be written.
 pub fn run(
     context: &Context,
     indexed: &IndexedRepository,
@@ -54,7 +54,7 @@ fn warn_of_failure(context: &Context, key: &Key, error: &StoreError) {
     context.output.warning(&format!("{key} cannot be written back: {}; {advice}", chain(error)));
 }
 
-/// Writes back what a check has `found` mendable, adds missing side files, and brings its report up to date.
+/// Writes back the objects that a check found repairable, adds missing sidecars, and updates the check's report.
 pub fn after_check(
     context: &Context,
     indexed: &IndexedRepository,
@@ -81,7 +81,7 @@ pub fn after_check(
     Ok(done)
 }
 
-/// The line for `count` new side files, if there are any.
+/// The summary line for `count` new sidecars; `None` if there are none.
 pub fn added(count: u64) -> Option<String> {
     (count > 0).then(|| format!("parity or a spare added to {}", format::counted(count, "object", "objects")))
 }

@@ -14,7 +14,7 @@ use monitoring::notify::alarm::advice;
 /// Maximum findings per notification, and paths per finding. The suggested command shows the rest.
 const ALARM_FINDINGS: usize = 5;
 
-/// Prints the result; the replicas in `away` could not be read.
+/// Prints the result; the replicas in `away` were unreachable.
 pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> CommandResult {
     let style = context.output.style;
     let (mut text, next) = (String::new(), report.remedy());
@@ -93,7 +93,7 @@ pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> C
     context.output.text(&(text + &next_step(context, &next)))
 }
 
-/// How much damage there is, how much of it can be mended, and what is lost.
+/// How much damage there is, how much of it can be repaired, and what is lost.
 fn extent(report: &CheckReport) -> String {
     let mendable = match report.mendable_count {
         0 => String::new(),

@@ -1,4 +1,4 @@
-//! What a copy needs beside its snapshots to stand in for the original, and the look at the result.
+//! Copies what the destination needs besides snapshots to replace the source, and verifies the result.
 
 use std::collections::HashSet;
 
@@ -14,7 +14,8 @@ use recovery::runbook::library;
 
 use crate::cli::commands::copy::{Args, Row};
 
-/// Lets the target judge the hosts of `copied` by their own objectives, and know who is retired.
+/// Copies the notes about the hosts of `copied`, so that the destination has their objectives and knows which are
+/// retired.
 pub(super) fn notes(context: &Context, repositories: (&Repository, &Repository), copied: &[Snapshot]) {
     let hosts = copied.iter().map(|snapshot| snapshot.host.as_str()).collect();
     match members::copy_notes(repositories, &hosts, context.clock.now()) {
@@ -23,7 +24,7 @@ pub(super) fn notes(context: &Context, repositories: (&Repository, &Repository),
             let text = "not copied: a note about a host, which cannot be read".into();
             context.skip(&Skipped { text, kind: ErrorKind::Partial });
         }
-        // The policy of an older bucket may refuse them, which costs no backup.
+        // An older bucket policy may deny writing the notes. No backup data is affected.
         Err(error) => {
             let failure = Failure::from(error);
             context
@@ -56,7 +57,7 @@ pub(super) fn published(
     Ok(names)
 }
 
-/// Fails unless the store of `target` lists every copy of `rows`, whatever this machine remembers.
+/// Fails unless the store of `target` lists every copy in `rows`, regardless of the local cache.
 pub(super) fn prove(target: &Repository, rows: &[Row]) -> Result<(), Failure> {
     let listed = SnapshotList::read(target.client(), target.keyring())?.snapshots;
     let listed: HashSet<_> = listed.iter().map(|one| one.id).collect();

@@ -27,7 +27,8 @@ pub struct Loading<'a> {
     pub interrupt: &'a Interrupt,
     pub attachment: &'a Attachment,
     pub inherited: Inherited,
-    /// Called if a load cannot be put in place at one stroke. A killed program could say nothing afterwards.
+    /// Called before the first change if the load is not atomic, because a killed process cannot print a warning
+    /// afterwards.
     pub before_first_change: &'a dyn Fn(),
 }
 
@@ -116,7 +117,7 @@ fn hint(attachment: &Attachment, failure: &Failure, cause: Option<Cause>) -> Opt
         let loss = "with --replace, what could not be loaded is then gone from the live database too";
         return Some(format!("{}{how}; {loss}", suspected.map(|why| why + "; or ").unwrap_or_default()));
     }
-    // The servers say "already exists" of an object in a database that is loaded in place.
+    // Servers report "already exists" for a conflicting object when a database is loaded in place.
     if cause == Some(Cause::Exists) || failure.message().contains("already exists") {
         let how = "--to loads it into another place; --replace replaces the existing data, once the new data \
                    are loaded and compared";
@@ -132,7 +133,7 @@ fn hint(attachment: &Attachment, failure: &Failure, cause: Option<Cause>) -> Opt
     if suspected.is_some() {
         return suspected;
     }
-    // MySQL has the same words for a refused grant, but then names a line of the dump.
+    // MySQL prints the same message for a denied grant, but then adds the line number in the dump.
     let says = |words| failure.message().contains(words);
     if says("(using password: NO)") && !says(" at line ") || says("no password supplied") {
         return Some(

@@ -1,4 +1,4 @@
-//! `database restore` of a base backup: chooses the one for a point in time, and tells what was reached.
+//! `database restore` of a base backup: chooses the base backup for a recovery target, and reports the point reached.
 
 use std::path::Path;
 
@@ -76,7 +76,7 @@ fn parse_moment(text: &str) -> Result<Moment, String> {
     Moment::parse(text, SystemClock.now())
 }
 
-/// What a recovery reaches, for scripts.
+/// The point that a recovery reaches, for JSON output.
 #[derive(Serialize)]
 pub struct Reached {
     timeline: u32,
@@ -99,8 +99,8 @@ impl MomentArgs {
     pub fn is_given(&self) -> bool {
         self.at.is_some() || self.standby
     }
-    /// The snapshot to start from, and where to stop; `None` without `--at`. Unless `is_pinned`, earlier
-    /// backups of `dump` may take the place of `snapshot`.
+    /// The snapshot to start from, and where to stop; `None` without `--at`. Unless `is_pinned`, earlier backups of
+    /// `dump` may be used instead of `snapshot`.
     pub fn settle(
         &self,
         reading: &Reading<'_>,
@@ -120,7 +120,7 @@ impl MomentArgs {
             point_in_time::expect_newest_cluster(reading, &bases, &named)?;
         }
         bases.push(named);
-        // An upgrade, or a restore from a dump, has made another cluster under the same name.
+        // After an upgrade or a restore from a dump, the same name refers to a different cluster.
         let then = bases.iter().rfind(|base| matches!(target, Moment::Time(time) if base.finished <= time));
         let system = then.unwrap_or(&named).system;
         bases.retain(|base| base.system == system);
@@ -129,8 +129,8 @@ impl MomentArgs {
         Ok(Some((base.snapshot.clone(), stop)))
     }
 
-    /// `latest` must not pass in silence over segments that a bucket hides, or that the original, if it is on this
-    /// machine, has finished and the repository lacks. The latter is refused if the original is to be replaced.
+    /// Warns if `latest` misses WAL segments: those hidden in a bucket, and those that the original cluster, if it is
+    /// on this machine, has completed but not archived. The latter are an error if the original is to be replaced.
     pub fn mind_later_segments(
         &self,
         reading: &Reading<'_>,
@@ -147,14 +147,15 @@ impl MomentArgs {
         locks::tell_of_hidden_log(context, reading.repository.repository(), [stretch.system].into());
         let Some(data) = dump.details.get("data_directory") else { return Ok(()) };
         let (data, from) = (Path::new(data), (stretch.timeline, stretch.to));
-        // The log may have outlived the data directory.
+        // A separate WAL directory may have survived the loss of the data directory.
         let layout = manifest.and_then(|manifest| manifest.cluster.as_ref());
         let apart = layout
             .and_then(|layout| layout.outside(layout.log.as_ref()?))
             .filter(|_| !data.join("pg_wal").exists());
         let dir = apart.unwrap_or_else(|| data.join("pg_wal"));
         let later = marked(&dir, stretch.system, from, &[".ready", ".done"]).into_iter();
-        // A standby has what its primary has yet to archive. A later timeline is no part of one that was asked for.
+        // A standby has segments that its primary has not archived yet. If a timeline was requested, later timelines
+        // are ignored.
         let (own, is_standby) = (format!("{:08X}", stretch.timeline), data.join("standby.signal").exists());
         let mut later =
             later.filter(|name| !is_standby && (self.timeline.is_none() || name.starts_with(&own)));
@@ -226,7 +227,7 @@ impl MomentArgs {
     }
 }
 
-/// Lets a standby that follows an archived log fetch from it, unless the user has said how.
+/// Sets `restore_command` for a standby that follows the WAL archive, unless the user has set it.
 pub fn connect_standby(target: &Target, dump: &Attachment, reading: &Reading<'_>, context: &Context) {
     let request = &target.cluster;
     let is_said = request.settings.keys().any(|name| name.eq_ignore_ascii_case("restore_command"));
@@ -249,7 +250,7 @@ pub fn connect_standby(target: &Target, dump: &Attachment, reading: &Reading<'_>
     context.output.warning(&escape::lines(&installed.unwrap_or_else(without)));
 }
 
-/// Says what is left to do after the base backup `dump` was restored.
+/// Prints the remaining steps after the base backup `dump` was restored.
 pub fn advise(request: &ClusterRequest, recovered: &Recovered, dump: &Attachment, context: &Context) {
     let next = match &request.stop {
         _ if request.is_standby => None,

@@ -34,7 +34,7 @@ pub struct ActionRow<'a> {
     /// The error message, if the action failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed: Option<String>,
-    /// The errors that `--accept` let pass.
+    /// The errors that were ignored because of `--accept`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accepted: Option<String>,
     #[serde(skip)]

@@ -308,7 +308,7 @@ impl RestoreArgs {
         }
     }
 
-    /// This command line, with the snapshot `id`: a backup may have made a newer one by then.
+    /// This command line, pinned to the snapshot `id`, because a newer snapshot may exist when it is retried.
     fn repeated(&self, id: &str) -> String {
         let mut words: Vec<String> = environment::typed_words().collect();
         if let Some(at) =
@@ -317,7 +317,7 @@ impl RestoreArgs {
             let replaced = usize::from(parse_snapshot(&words[at + 1]).is_ok());
             words.splice(at + 1..at + 1 + replaced, [id.to_owned()]);
         }
-        // A command that prints a password may well contain it.
+        // The password command may contain the password.
         let shown = |word: &String| match &self.password_command {
             Some(command) => escape::shell(&word.replace(command, "COMMAND")).to_string(),
             None => escape::shell(word).to_string(),

@@ -20,7 +20,7 @@ use serde_json::json;
 
 use crate::cli::commands::drill::{Format, ShowArgs, VerifyArgs};
 
-/// Why the rehearsal `one` is due again, if it is. `plan` is the current plan's hash, if known.
+/// Why `one` must be drilled again, if it is due. `plan` is the current plan's hash, if known.
 pub fn due_now(context: &Context, drill: &Drill, one: &Rehearsal, plan: Option<&str>) -> Option<String> {
     let every = objectives(context, one.job.as_deref()).drill_every.unwrap_or(EVERY);
     let (time, tool, system) = (context.clock.now(), env!("CARGO_PKG_VERSION"), system());

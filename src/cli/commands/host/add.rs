@@ -44,7 +44,7 @@ pub fn run(args: &AddArgs, context: &Context) -> CommandResult {
         }
     };
     let invitation = Invitation::new(host, (&choice, fingerprint), identity.as_ref(), address);
-    // The file comes first: a host must not be expected whose file could not be written.
+    // Write the join file first: if that fails, no backups must be expected from the host.
     let is_file_new = earlier.is_none_or(|earlier| earlier.text() != invitation.text());
     if is_file_new {
         atomic_write(&file, invitation.text().as_bytes())?;
@@ -87,7 +87,7 @@ pub fn run(args: &AddArgs, context: &Context) -> CommandResult {
     Ok(replicas::ended(context, repository.client()))
 }
 
-/// What an earlier run has written to `file`. Anything else there is not overwritten.
+/// Reads the join file of an earlier run. Fails if `file` holds anything else, so that it is not overwritten.
 fn earlier(file: &Path, host: &str) -> Result<Option<Invitation>, Failure> {
     if file.symlink_metadata().is_err() {
         return Ok(None);
@@ -107,7 +107,7 @@ fn one_recipient(text: &str) -> Result<SlotRecipient, Failure> {
     Ok(recipient)
 }
 
-/// `url` without what means something only on this machine: a relative path, a profile, or ssh's files.
+/// `url` without the parts that are valid only on this machine: a relative path, a profile, or paths of SSH files.
 fn for_host(url: &str) -> String {
     if let Some(directory) = directory_of(url) {
         return absolute(directory).to_string_lossy().into_owned();

@@ -1,4 +1,4 @@
-//! `lifeboat host list`: the roster, with the state of each job.
+//! `lifeboat host list`: lists all hosts, with the state of each job.
 
 use context::Context;
 use context::exit::CommandResult;

@@ -1,4 +1,4 @@
-//! The lines of `authorized_keys` that hold a new host to a writer's rights on the servers of its repository.
+//! Generates the `authorized_keys` lines that restrict a new host to the writer role on the repository's servers.
 
 use std::path::Path;
 
@@ -10,10 +10,10 @@ use engine::sys::quote;
 use crate::cli::commands::host::AddArgs;
 
 const KEY_MAX_BYTES: u64 = 16 << 10;
-/// Stands for the key if none was given.
+/// Printed instead of the key if none was given.
 pub const PLACEHOLDER: &str = "PUBLIC-KEY";
 
-/// A line, and the account whose `authorized_keys` takes it.
+/// An `authorized_keys` line, and the server account that it is for.
 #[derive(Debug, serde::Serialize)]
 pub struct Authorization {
     pub server: String,
@@ -46,7 +46,7 @@ pub fn lines(args: &AddArgs, urls: impl Iterator<Item = String>) -> Result<Vec<A
     Ok(lines)
 }
 
-/// The kind and the key itself, without anything that could add an option or a line.
+/// Extracts the key type and the key. Rejects input that could inject an option or a line.
 fn public_key(text: &str) -> Option<String> {
     let text = read_text(Path::new(text), KEY_MAX_BYTES).unwrap_or_else(|_| text.to_owned());
     let mut words = text.split_whitespace();
@@ -57,7 +57,7 @@ fn public_key(text: &str) -> Option<String> {
     is_key.then(|| format!("{kind} {key}"))
 }
 
-/// What to tell the person who adds the host.
+/// The instructions for the person who adds the host.
 pub fn text(lines: &[Authorization]) -> String {
     let tell = |Authorization { server, line }: &Authorization| {
         let key = format!(", with the host's SSH key in place of {PLACEHOLDER}");

@@ -1,4 +1,5 @@
-//! `lifeboat host retire`, `pause`, `resume` and `rename`: a maintainer's signed word on whether a job is watched.
+//! `lifeboat host retire`, `pause`, `resume` and `rename`: write a note, signed by a maintainer, that sets whether a
+//! job is monitored.
 
 use context::Context;
 use context::exit::{CommandResult, Failure};
@@ -13,7 +14,7 @@ use support::schema::mistake::nearest;
 
 use crate::cli::commands::host::MarkArgs;
 
-/// A host, one of the machines that have its name, or one of their jobs.
+/// A host, one of several machines that share its name, or a single job of either.
 struct Subject<'a> {
     name: &'a str,
     host: &'a str,
@@ -30,7 +31,7 @@ impl Subject<'_> {
     }
 }
 
-/// Writes `meant` for each name of `args`.
+/// Writes the given mark for each host or job in `args`.
 pub fn run(args: &MarkArgs, meant: &Mark, context: &Context) -> CommandResult {
     let Mark { deed, until, time: now, .. } = *meant;
     if until.is_some_and(|until| until <= now) {
@@ -69,7 +70,7 @@ pub fn run(args: &MarkArgs, meant: &Mark, context: &Context) -> CommandResult {
     Ok(replicas::ended(context, client))
 }
 
-/// Refuses a name that is not on the roster: a typo must not look like a retirement.
+/// Rejects a name that is not in the host list, so that a typo does not look like a successful retirement.
 fn subject<'a>(name: &'a str, roster: &[Entry]) -> Result<Subject<'a>, Failure> {
     let (host, job) = name.split_once('/').map_or((name, None), |(host, job)| (host, Some(job)));
     let is_machine = host_name(host) != host;
@@ -98,12 +99,12 @@ fn repeats<'a>(mark: &Mark, last: Option<&Mark>, mut entries: impl Iterator<Item
     let Some(last) = last else { return mark.deed == Deed::Resume };
     let is_same = (last.deed, last.until) == (mark.deed, mark.until)
         && (mark.reason.is_none() || mark.reason == last.reason);
-    // A retirement may have ended by itself.
+    // A retirement may have ended automatically.
     let is_retired = |entry: &Entry| entry.rest.as_ref().is_some_and(|rest| rest.state == State::Retired);
     is_same && (mark.deed != Deed::Retire || entries.all(is_retired))
 }
 
-/// One line on how `subject` stands now.
+/// One line that describes the target's new state.
 fn told(subject: &Subject<'_>, mark: &Mark, roster: &[Entry]) -> String {
     let entries = roster.iter().filter(|entry| subject.covers(entry));
     let rests: Vec<String> =

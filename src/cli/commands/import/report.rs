@@ -1,4 +1,4 @@
-//! How an import reports what became of each snapshot, and how it ends.
+//! Reports the result of an import for each snapshot, and determines the exit status.
 
 use context::Context;
 use context::exit::{CommandResult, Outcome};
@@ -21,7 +21,7 @@ pub struct Row {
     pub time: Option<Timestamp>,
     #[serde(flatten)]
     pub outcome: import::Outcome,
-    /// What it is called in messages.
+    /// The name used in messages.
     #[serde(skip)]
     pub title: String,
 }

@@ -95,7 +95,8 @@ pub struct Args {
 }
 
 impl Args {
-    /// Takes the first word for an id if it looks like one and names no file: a variable has the repository.
+    /// Treats the first argument as a snapshot id if it looks like one and is not an existing path. The repository then
+    /// comes from the environment.
     fn with_first_id(mut self) -> Self {
         let is_id =
             |word: &str| word == "latest" || (word.len() >= 4 && word.chars().all(|c| c.is_ascii_hexdigit()));
@@ -109,7 +110,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let request = request!(args => Request { from, password_file, password_command, insecure_no_password });
     let (_, locked) = find(&request, context)?;
     let password = password(&request, context)?;
-    // Both keys are slow to derive on purpose.
+    // Key derivation is deliberately slow, so open both repositories in parallel.
     let open_own = || opening::able(context, None, Role::Maintainer, "importing snapshots");
     let (files, target) = process::beside(|| locked.open(&password), open_own);
     let (target, files) = (target?, files?);
@@ -164,7 +165,7 @@ fn add_unreadable(
     listing: &Listing,
     report: &mut Report,
 ) -> Result<(), Failure> {
-    // Nobody can tell whether an unreadable snapshot would have matched the options.
+    // It is unknown whether an unreadable snapshot matches the filters.
     for (id, why) in &listing.unreadable {
         let name = id.to_string();
         if args.snapshots.is_empty()

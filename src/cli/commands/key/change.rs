@@ -41,7 +41,7 @@ struct Added {
     is_new: bool,
 }
 
-/// `lifeboat key add`: adds a slot for each recipient that has none like it, after checking everything.
+/// `lifeboat key add`: adds a slot for each recipient that has no equivalent one. Validates all arguments first.
 pub fn add(args: &AddArgs, context: &Context) -> CommandResult {
     let mut recipients = read_recipients(&args.recipient)?;
     let role = args.role;
@@ -167,7 +167,7 @@ pub fn rotate(context: &Context) -> CommandResult {
     let (client, keyring) = (repository.client(), repository.keyring());
     let revoked = epoch_store::newest(client, keyring)?.epoch.revoked.into_iter().collect();
     let rotated = rotate::rotate(client, repository.config(), keyring, &revoked)?;
-    // This notes the new generation, so that no older copy of the store takes a backup.
+    // Record the new key generation locally, so that backups to an older copy of the store are refused.
     let _ = repository.with_newest_keys().map(|renewed| renewed.check_generation());
     let (generation, slots) = (rotated.generation, &rotated.slots);
     context.output.report(&object! { schema: "lifeboat.key-rotate/1", generation, slots }, || {
@@ -213,7 +213,7 @@ pub fn passwd(args: &PasswdArgs, context: &Context) -> CommandResult {
     ended(context, &repository)
 }
 
-/// Names the disks and replicas that have missed the change.
+/// Reports the disks and replicas that did not receive the change.
 fn ended(context: &Context, repository: &Repository) -> CommandResult {
     rotation::keys_changed(context, repository);
     Ok(replicas::ended(context, repository.client()))

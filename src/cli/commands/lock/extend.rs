@@ -51,7 +51,7 @@ pub fn run(args: &ExtendArgs, context: &Context, found: &mut String) -> CommandR
 
     let interrupt = context.interrupt()?;
     let repository = opening::repository(context, None, Role::Maintainer)?;
-    // Whatever keeps the snapshots from being read must not keep the locks from being renewed.
+    // A failure to read the snapshots must not prevent renewing the locks.
     let census = (repository.keyring().role() >= Role::Maintainer).then(|| take::now(&repository));
     let failed = census.as_ref().and_then(|census| census.as_ref().err());
     let failed = failed.map(|error| ObjectFailure::new(ObjectKind::Snapshot.prefix(), chain(error)));
@@ -85,8 +85,8 @@ pub fn run(args: &ExtendArgs, context: &Context, found: &mut String) -> CommandR
     Ok(if failed { Outcome::Told(ErrorKind::Objective) } else { Outcome::Done })
 }
 
-/// What the `chosen` snapshots need; everything in the index if there is no choice, or one of them cannot be
-/// read. Also returns those.
+/// The objects that the `chosen` snapshots need, or everything in the index if none were selected or one is unreadable.
+/// Also returns the unreadable snapshots.
 fn wanted<'a>(
     repository: &IndexedRepository,
     chosen: Option<ChosenSnapshots>,
@@ -124,7 +124,7 @@ fn report_unreadable(context: &Context, unreadable: &[ObjectFailure]) {
     }
 }
 
-/// What is renewed beside the objects that every snapshot needs.
+/// The objects to renew, in addition to those that every snapshot needs.
 #[derive(Default)]
 struct Wanted<'a> {
     packs: Vec<PackName>,

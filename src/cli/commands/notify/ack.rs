@@ -1,4 +1,4 @@
-//! `lifeboat notify ack`: ends the reminders of a problem, and closes one that only a person can judge.
+//! `lifeboat notify ack`: stops the reminders for a problem, and closes a problem that needs a human decision.
 
 use context::Context;
 use context::exit::{CommandResult, Failure, Outcome};
@@ -17,7 +17,8 @@ fn tells_of(entry: &Entry, problem: &Problem) -> bool {
     problem.alarms.iter().any(|alarm| alarm.event.key == entry.event.key)
 }
 
-/// The messages and the problems that `name` means. Of several problems with that name, those that can be closed.
+/// The outbox entries and problems that `name` refers to. If several problems have that name, prefers those that can be
+/// closed.
 fn chosen<'h>(
     name: Option<&str>,
     health: &'h Health,

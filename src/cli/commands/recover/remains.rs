@@ -1,4 +1,5 @@
-//! What a thief with a key may have added. It destroys nothing and may be the owner's, so it stays and is named.
+//! Warns about objects that an attacker with a key may have added. They destroy nothing and may be legitimate, so they
+//! are kept.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -17,7 +18,7 @@ use engine::store::key::Key;
 use engine::store::kind::ObjectKind;
 use engine::text::{escape, format};
 
-/// Warns of all of it. `clean` is the last time at which the repository is taken to have been untouched.
+/// Prints all warnings. `clean` is the last time at which the repository is assumed to be uncompromised.
 pub fn warn(
     context: &Context,
     plan: &Plan,
@@ -50,9 +51,9 @@ pub fn warn(
     Ok(())
 }
 
-/// `latest` and retention would prefer the version from which a thief has removed files.
+/// `latest` and retention would prefer the version from which an attacker has removed files.
 fn warn_of_rewritten(context: &Context, plan: &Plan, repository: &Repository) {
-    // The proof reports snapshots that cannot be listed.
+    // The final verification reports snapshots that cannot be listed.
     let listed = listing::list(repository.client(), repository.keyring()).unwrap_or_default();
     let revived: HashSet<SnapshotId> = plan.revival.revived.iter().map(|one| one.snapshot.id).collect();
     for snapshot in listed.iter().flat_map(|entry| &entry.snapshot) {
@@ -66,7 +67,7 @@ fn warn_of_rewritten(context: &Context, plan: &Plan, repository: &Repository) {
     }
 }
 
-/// A thief's retirement or pause would keep the alarms silent.
+/// An attacker could suppress alarms by retiring or pausing a host.
 fn warn_of_silenced(context: &Context, history: &History, repository: &Repository) -> Result<(), Failure> {
     let all = Notes::read(repository)?.valid;
     for note in notes::current(&all, &Default::default()).0 {

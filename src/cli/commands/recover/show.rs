@@ -1,4 +1,4 @@
-//! What `recover` says: what differs, what it did, and what it found when it looked at the result.
+//! The output of `recover`: the differences, the actions taken, and the result of the verification.
 
 use std::time::Duration;
 
@@ -28,9 +28,9 @@ pub enum Ending {
     Planned,
     /// An object could not be written.
     Failed,
-    /// The objects are back, and what follows has failed.
+    /// The objects were recovered, but a later step failed.
     Stopped(Failure),
-    /// There is no key to look with.
+    /// No key is available to verify the result.
     Unproven,
     Proven {
         proof: Box<Proof>,
@@ -41,7 +41,7 @@ pub enum Ending {
 pub struct Report<'a> {
     pub plan: &'a Plan,
     pub as_of: Option<Timestamp>,
-    /// The indices of the stores that are mended.
+    /// The indices of the stores to repair.
     pub chosen: &'a [usize],
     /// One for each of `chosen`, with `--apply`.
     pub applied: Vec<Recovered>,
@@ -49,7 +49,7 @@ pub struct Report<'a> {
     pub ending: Ending,
 }
 
-/// `lifeboat recover` with `words`, and with the options that were typed to name the repository and its key.
+/// A `lifeboat recover` command line with `words` and the user's options for the repository and its key.
 pub fn command(words: &[&str]) -> String {
     let mut typed = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
     let mut kept = Vec::new();
@@ -86,8 +86,8 @@ impl Report<'_> {
         }
     }
 
-    /// Without `--as-of`, a snapshot whose data is gone may have been pruned on purpose. That is not assumed
-    /// of a protected one, nor of every one.
+    /// Without `--as-of`, a snapshot whose data is gone may have been pruned on purpose. It still counts as lost if it
+    /// was protected, or if no snapshot is left.
     fn has_lost(&self, proof: &Proof) -> bool {
         let is_record = |stack: &Stack| stack.key().kind() == ObjectKind::Snapshot;
         !self.plan.revival.broken.is_empty() && self.as_of.is_some()
@@ -95,7 +95,7 @@ impl Report<'_> {
             || proof.snapshots == 0 && self.plan.history.stacks().any(is_record)
     }
 
-    /// `--as-of`, or else the last second before anything happened that is undone.
+    /// `--as-of`, or else one second before the earliest change that is undone.
     pub fn time(&self) -> Timestamp {
         let changes = self.chosen.iter().flat_map(|at| self.plan.steps(*at)).map(|(stack, _)| stack.since());
         let first = changes.chain(self.plan.revival.revived.iter().filter_map(|one| one.since)).min();

@@ -52,7 +52,7 @@ fn equalise(
     let client = repository.client();
     let members = replicas::set_of(client)?.members();
     let quick = replicas::impatient(&context.repository(None)?);
-    // A replica that has only lost its config is no unmounted disk: its spare copy says what it holds.
+    // A replica that has lost only its config is not an unmounted disk: the redundant copy of the config identifies it.
     for member in members.iter().filter(|member| member.store().is_none()) {
         if let Ok(store) =
             opening::single(context, &quick, &member.spec.url).map(|one| Arc::clone(one.store()))

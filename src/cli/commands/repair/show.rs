@@ -13,7 +13,7 @@ use crate::cli::commands::repair::copies::Copies;
 /// Maximum number of findings that are listed; `check` lists all.
 const SHOWN: usize = 20;
 
-/// Lists the findings that the repair is about to take on.
+/// Lists the findings that the repair will try to fix.
 pub fn plan(context: &Context, found: &CheckReport) -> CommandResult {
     if context.output.json || context.output.quiet {
         return Ok(Outcome::Done);

@@ -1,4 +1,4 @@
-//! The part of `lifeboat repair` that concerns parity and spares.
+//! The part of `lifeboat repair` that handles sidecars: parity and redundant copies.
 
 use std::collections::BTreeSet;
 
@@ -14,14 +14,14 @@ use engine::store::key::Key;
 use crate::cli::commands::check::mending;
 use crate::cli::commands::repair::Args;
 
-/// Mends the objects of `plan`, and as many others as `args` ask for.
+/// Repairs the objects in `plan`, and scans as many others as `args` request.
 pub fn repair(
     args: &Args,
     context: &Context,
     repository: &Repository,
     plan: &CheckReport,
 ) -> Result<MendReport, Failure> {
-    // To an older key, all that was sealed since the last rotation would look damaged.
+    // With an outdated key, every object encrypted since the last rotation would look damaged.
     if args.dry_run || repository.keyring().need_newest().is_err() {
         let mended = plan.mendable_objects().flat_map(Key::new).filter(|key| !key.kind().traits().has_spare);
         let sides_added = if args.quick { 0 } else { plan.counts.unprotected_objects };
@@ -34,11 +34,11 @@ pub fn repair(
     } else {
         Reach::All
     };
-    // A release without parity may have recorded as lost what can be mended.
+    // A release without parity support may have recorded repairable objects as lost.
     run(context, repository, &plan.findings.iter().flat_map(|one| Key::new(&one.object)).collect(), reach)
 }
 
-/// Mends, and records the outcome for the rest of the repair.
+/// Repairs objects, and records the outcome for the rest of the repair.
 pub fn run(
     context: &Context,
     repository: &Repository,

@@ -36,12 +36,12 @@ pub struct Damaged {
     /// What is left to do about it.
     #[serde(skip)]
     pub remedy: Remedy,
-    /// Its host, if it is the newest of its sources, so that a backup may store the lost data again.
+    /// The host, if this is the newest snapshot of its sources; a new backup may then store the lost data again.
     #[serde(skip)]
     pub backup_of: Option<String>,
 }
 
-/// Adds the damaged snapshots to `found`. After an error, it still has those that were replaced before.
+/// Adds the damaged snapshots to `found`. After an error, it still lists the snapshots replaced so far.
 pub fn repair(
     context: &Context,
     repository: &Repository,

@@ -1,5 +1,5 @@
-//! `lifeboat replica add`, `heal` and `verify`: former names of what `sync` and `status` do, with documents
-//! and exit statuses of their own.
+//! `lifeboat replica add`, `heal` and `verify`: deprecated forms of `sync` and `status`, with their own JSON output and
+//! exit statuses.
 
 use context::exit::{CommandResult, Failure, Outcome};
 use context::opening;

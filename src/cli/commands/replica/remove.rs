@@ -96,7 +96,8 @@ fn counted(keys: &[String]) -> String {
     format::counted(keys.len() as u64, "object is", "objects are")
 }
 
-/// The permission to empty the replica at index `at`, or the objects that only it has, excluding garbage.
+/// Returns proof that the replica at index `at` may be emptied, or else the objects that only it has, excluding
+/// garbage.
 fn judge(
     comparison: &Comparison,
     clearance: Option<&Clearance>,

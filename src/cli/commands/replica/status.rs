@@ -125,7 +125,7 @@ pub fn compare(context: &Context, client: &Client, depth: Depth) -> Result<Compa
     Ok(compare_and_clear(context, client, depth)?.0)
 }
 
-/// Like [`compare`], with the clearance for what it calls garbage.
+/// Like [`compare`], but also returns the permission to delete the objects that it classifies as garbage.
 pub fn compare_and_clear(
     context: &Context,
     client: &Client,

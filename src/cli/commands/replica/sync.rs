@@ -123,7 +123,8 @@ pub(super) fn run_with(
         },
         None => Replica::from(state),
     };
-    // Of replicas that were not named, nothing new is known, unless one alone is required and so has all that counts.
+    // Nothing new is known about replicas that were not named, except a required one with a write quorum of 1, which
+    // counts as complete.
     let state = replicas::set_of(&client)?.state();
     let is_known = |one: &ReplicaState| {
         args.names.contains(&one.name) || state.write_quorum == 1 && one.role == "required"
@@ -167,7 +168,7 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
             .output
             .warning("data that may have been deleted is not copied; see `lifeboat replica status`");
     }
-    // A disk that has been away gets the newer data before it loses the older, as far as there is room for both.
+    // On a reconnected disk, copy new data before deleting old data, as far as space allows.
     let is_mirror = |at: &&usize| members[**at].is_disk_mirror();
     let garbage: BTreeSet<String> =
         which.iter().filter(is_mirror).flat_map(|at| compared.replicas[*at].garbage.clone()).collect();
@@ -212,12 +213,12 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
     Ok(which.into_iter().zip(deleted).zip(filled.unwrap_or_default()).map(synced).collect())
 }
 
-/// Deletes the records that `prune` deleted while this replica was away; returns their number. Other hosts
-/// cannot tell them from records that most replicas have lost, and would raise an alarm after every backup.
+/// Deletes the records that `prune` deleted while this replica was offline; returns their number. Other hosts cannot
+/// tell them from records that most replicas have lost, and would raise an alarm after every backup.
 fn delete_records(context: &Context, client: &Client, clearance: &Clearance, replica: &Compared) -> u64 {
     let records = replica.garbage.iter().filter(|key| needs::goes_at_once(key));
     let mut count = 0;
-    // In reverse order, a snapshot goes before the decision that hides it, and a spare before its original.
+    // Reverse order deletes a snapshot before the decision that hides it, and a redundant copy before its original.
     for name in records.rev() {
         if let Err(error) = Key::new(name).and_then(|key| clearance.delete(client, &[key])) {
             context.output.warning(&format!("{name} is left for `lifeboat prune`: {}", chain(&error)));

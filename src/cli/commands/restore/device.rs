@@ -1,4 +1,5 @@
-//! `lifeboat restore --to-device`: writes a saved disk onto a block device, after asking as plans do.
+//! `lifeboat restore --to-device`: writes a saved disk onto a block device, after the same confirmation that plans
+//! require.
 
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
@@ -29,7 +30,7 @@ use recovery::plan::disks::{Candidate, identity_of, signatures};
 
 use crate::cli::commands::restore::Args;
 
-/// How many lost ranges the text names.
+/// Maximum number of lost ranges listed in text output.
 const RANGES_NAMED: usize = 5;
 
 fn failure(error: DeviceError) -> Failure {
@@ -163,7 +164,7 @@ fn confirm(args: &Args, context: &Context, target: &Target<'_>, to: &Path) -> Re
     {
         return Ok(());
     }
-    // A wrong name is a mistake, and no reason to ask.
+    // A wrong `--confirm` value is an error, so do not prompt in that case.
     let holds = || signatures(disk).unwrap_or_else(|_| vec!["something unknown".into()]);
     if args.confirm.is_none() && People::new(context.output, Vec::new()).confirm(&candidate(holds())) {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Asks a person before a restore to the original location undoes work that was done since the backup.
+//! Asks for confirmation before a restore to the original location overwrites files that are newer than the backup.
 
 use std::path::Path;
 

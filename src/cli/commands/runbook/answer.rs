@@ -249,7 +249,7 @@ fn by_repository(spec: &str, mut answer: Answer, context: &Context, missing: &Ru
     let run = match of_repository(spec, context) {
         Ok(Some((run, read))) => {
             complete(&mut answer, &read)?;
-            // The repository's copy may be stale, so the run has the final say; catch obvious mistakes now.
+            // The repository's copy may be stale, so the run validates the answer again; catch obvious errors now.
             judge(
                 &read.state,
                 &Answer {

@@ -73,7 +73,7 @@ pub fn archive(context: &Context, role: Role) -> Result<Option<Archive>, Failure
     Ok(Some(Archive { client: repository.client().clone(), keyring, host }))
 }
 
-/// Opens the repository for a command that cannot do without.
+/// Opens the repository for a command that requires it.
 pub fn needed_archive(context: &Context) -> Result<Archive, Failure> {
     archive(context, Role::Maintainer)?.ok_or_else(|| {
         Failure::usage("no repository can be opened without a prompt")

@@ -216,7 +216,7 @@ pub fn lint(args: &NamesArgs, context: &Context) -> CommandResult {
     let known = known(&dir, context);
     let mut linted = Vec::new();
     for (name, file) in chosen(&args.names, &dir)? {
-        // A file that is refused, e.g. because others can write to it, is reported as a lint mistake.
+        // A file that is refused, e.g. because others can write to it, is reported as a lint error.
         let source = match library::load(&file) {
             Ok(source) => source,
             Err(RunbookError::File { why, .. }) => {

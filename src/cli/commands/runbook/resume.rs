@@ -104,8 +104,8 @@ pub fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
     go(context, &args.execution, &runs, archive, journal, state)
 }
 
-/// Learns from the repository what this machine's journal lacks, so that no step runs twice. Names prove nothing here: a machine
-/// that replaces this one has its name. Like all else, an unreadable copy does not hold the run up.
+/// Updates the local journal from the repository's copy, so that no step runs twice. Host names cannot be relied on,
+/// because a replacement machine has the same name. An unreadable copy does not block the run.
 fn catch_up(run: &str, runs: &Runs, archive: &Archive) -> Result<(), Failure> {
     let Ok(Fetched { lines, .. }) = archive.fetch_journal(run) else { return Ok(()) };
     let copy = journal::verify(&lines, run).ok().and_then(|contents| understand(run, &contents).ok());

@@ -1,10 +1,12 @@
-//! The rights of a role (`repo::keys::rights`) as statements of a policy, with only the conditions that a server enforces.
+//! Translates a role's permissions (`repo::keys::rights`) into IAM policy statements, using only conditions that the
+//! server enforces.
 //!
-//! With Object Lock, a role can set and renew retention, but only in the configured mode and up to the configured duration:
-//! a thief could otherwise fill the bucket and lock it for a hundred years. No role may bypass a lock or change the bucket's
-//! settings. Only the maintainer can delete versions.
+//! With Object Lock, a role can set and renew retention, but only in the configured mode and up to the configured
+//! duration: an attacker could otherwise fill the bucket and lock it for a hundred years. No role may bypass a lock or
+//! change the bucket's settings. Only the maintainer can delete versions.
 //!
-//! Amazon limits the length of a policy, so a role that may touch most kinds of object is denied the others instead.
+//! Amazon limits the length of a policy, so a role with access to most object kinds gets a wildcard and explicit
+//! denials for the rest.
 
 use engine::base::role::Role;
 use engine::repo::keys::rights;
@@ -14,7 +16,7 @@ use engine::store::s3::maker::Maker;
 use engine::store::vault::LockMode;
 use serde_json::{Value, json};
 
-/// The locks that a role may set: in this mode or in any, and for so many days.
+/// The locks that a role may set: the mode (`None` for any) and the maximum number of days.
 pub type Locks = (Option<LockMode>, u64);
 
 pub struct Bucket<'a> {
@@ -37,7 +39,7 @@ fn actions(act: Act) -> &'static [&'static str] {
     }
 }
 
-/// The patterns of the kinds that must outlast every collection, and on which `grants` do not allow `act`.
+/// The key patterns of the object kinds that `prune` must never delete and for which `grants` do not allow `act`.
 fn closed(grants: &[Grant], act: Act) -> Vec<String> {
     let lasting = [ObjectKind::Config, ObjectKind::Slot, ObjectKind::Runbook, ObjectKind::Evidence];
     let is_open = |kind: &ObjectKind| {
@@ -64,7 +66,7 @@ impl Bucket<'_> {
             statements
                 .extend([self.allow("Add", actions(Act::Create), &all), self.allow("Use", &others, &all)]);
             for (name, act) in [("NeverAdd", Act::Create), ("NeverDelete", Act::Delete)] {
-                // On MinIO, that would keep `lock sweep` from the versions of removed keys too.
+                // On MinIO, denying deletes would also stop `lock sweep` from deleting the versions of removed keys.
                 let keys = if (self.maker, act) == (Maker::Minio, Act::Delete) {
                     Vec::new()
                 } else {
@@ -74,7 +76,7 @@ impl Bucket<'_> {
                     .extend((!keys.is_empty()).then(|| self.on_objects(name, "Deny", actions(act), &keys)));
             }
         }
-        // MinIO takes the right to delete objects for the right to delete their versions.
+        // On MinIO, permission to delete objects implies permission to delete their versions.
         if self.maker == Maker::Minio && grants.iter().all(|grant| grant.act != Act::DeleteVersions) {
             statements.push(self.on_objects("NeverDestroy", "Deny", actions(Act::DeleteVersions), &all));
         }
@@ -101,7 +103,7 @@ impl Bucket<'_> {
         let mut statement =
             json!({ "Sid": "List", "Effect": "Allow", "Action": actions, "Resource": [self.arn] });
         if !self.prefix.is_empty() {
-            // Without `IfExists`, the others report a missing object as access denied.
+            // Without `IfExists`, servers other than MinIO report a missing object as access denied.
             let like = if self.maker == Maker::Minio { "StringLike" } else { "StringLikeIfExists" };
             statement["Condition"] = json!({ like: { "s3:prefix": [format!("{}*", self.prefix)] } });
         }
@@ -118,7 +120,7 @@ impl Bucket<'_> {
         json!({ "Sid": name, "Effect": effect, "Action": actions, "Resource": [self.arn, format!("{}/{}*", self.arn, self.prefix)] })
     }
 
-    /// Writes must not overwrite anything, where the server can tell.
+    /// An Allow statement. Where the server supports it, writes must be conditional, so they cannot overwrite.
     fn allow(&self, name: &str, allowed: &[&str], keys: &[String]) -> Value {
         let mut statement = self.on_objects(name, "Allow", allowed, keys);
         if allowed == actions(Act::Create) && self.maker == Maker::Amazon {

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 const CLASSES: [&str; 6] =
     ["STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR", "GLACIER", "DEEP_ARCHIVE"];
-/// S3 moves no younger object to a class for infrequent access.
+/// Minimum age at which S3 moves an object to an infrequent-access class.
 const INFREQUENT_MIN_DAYS: u16 = 30;
 
 /// Print the lifecycle rules that move old file contents to a cheaper storage class
@@ -64,7 +64,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
 
 /// `prefix` is empty, or ends in `/`.
 fn rules(prefix: &str, args: &Args) -> Value {
-    // An id is unique in the bucket, and too short for the longest prefix.
+    // Rule ids must be unique in the bucket and are too short to hold a long prefix, so hash it.
     let repository = &blake3::hash(prefix.as_bytes()).to_hex()[..8];
     let rule = |digit: char| {
         json!({

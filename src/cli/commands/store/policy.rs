@@ -1,4 +1,5 @@
-//! `lifeboat store policy`: prints a role's rights for the bucket's kind of server, and says what that cannot enforce.
+//! `lifeboat store policy`: prints a role's policy for the bucket's kind of server, and warns about what the server
+//! cannot enforce.
 
 use std::sync::Arc;
 
@@ -18,9 +19,9 @@ use serde_json::{Value, json};
 use crate::cli::commands::store::PolicyArgs;
 use crate::cli::commands::store::iam::{Bucket, Locks};
 
-/// The most characters, without blanks, that Amazon takes in all inline policies of a user.
+/// Amazon's limit on the total length of a user's inline policies, excluding whitespace.
 const INLINE_MAX: usize = 2048;
-/// For a bucket of which only the name is known: the default of `lock-for`, in either mode.
+/// Lock limits for a bucket of which only the name is known: the default of `lock-for`, in either mode.
 const ANY_LOCKS: Locks = (None, 30);
 
 pub fn run(args: &PolicyArgs, context: &Context) -> CommandResult {
@@ -30,7 +31,7 @@ pub fn run(args: &PolicyArgs, context: &Context) -> CommandResult {
     let found = args.server.map_or_else(|| client.finish(store.maker()), |named| Ok(Some(named)));
     let maker = found.as_ref().ok().copied().flatten();
     refuse_without_policies(maker)?;
-    // A host locks as the repository's config says, whatever its address has.
+    // Hosts apply the lock policy in the repository's config, even if their URL has none.
     let is_reached =
         options.endpoint.is_some() && args.server.is_none() && found.is_ok() && maker != Some(Maker::Amazon);
     let recorded = is_reached.then(|| Config::load(&client).ok()?.lock_policy()).flatten();
@@ -118,7 +119,7 @@ fn refuse_without_policies(maker: Option<Maker>) -> Result<(), Failure> {
     Err(Failure::usage(format!("{name} takes no policy")).hint(instead))
 }
 
-/// The statements of the bucket's `present` policy, with `own` in the place of those that were printed for `user` before.
+/// The statements of the bucket's `present` policy, with `own` replacing those generated earlier for `user`.
 fn with_others(
     bucket: &Bucket<'_>,
     (user, own): (&str, Vec<Value>),

@@ -41,7 +41,7 @@ impl Probed {
             }
     }
 
-    /// Whether locks hold and can be renewed; `None` if the store has none.
+    /// Whether locks are enforced and can be renewed; `None` if the store has none.
     fn locks(&self) -> Option<Extra> {
         Some(self.features.as_ref()?.retention.as_ref()?.honoured)
     }

@@ -1,7 +1,7 @@
 //! `lifeboat wal fetch`: PostgreSQL's `restore_command`, with exit statuses of its own.
 //!
-//! The server takes any status from 1 to 125 for the end of the log, and opens for business with rows
-//! missing. So every failure of this command, a typing error and a panic too, ends with [`FATAL`].
+//! The server treats any status from 1 to 125 as the end of the WAL, and accepts connections with rows missing. So
+//! every failure of this command, including a usage error or a panic, exits with [`FATAL`].
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ use engine::repo::wal::push::Configured;
 use engine::sys::file::absolute;
 use operations::setup::archiver;
 
-/// The status that makes the server give up.
+/// The exit status that makes the server abort recovery.
 pub const FATAL: u8 = 200;
 
 /// Fetch a WAL file: PostgreSQL's restore_command
@@ -56,7 +56,7 @@ pub struct Args {
     pub trust: TrustedArg,
 }
 
-/// True if a command line that may not even parse seems to ask for this command.
+/// True if the raw arguments, which may be invalid, appear to invoke this command.
 pub fn is_meant(typed: &[OsString]) -> bool {
     typed.iter().skip_while(|word| *word != "wal").any(|word| word == "fetch")
 }

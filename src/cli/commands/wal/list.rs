@@ -1,4 +1,4 @@
-//! `lifeboat wal list`: how far recoveries of each cluster reach.
+//! `lifeboat wal list`: shows the recovery window of each cluster.
 
 use context::Context;
 use context::exit::{CommandResult, Outcome};
@@ -36,7 +36,7 @@ struct Row {
     gaps: Vec<String>,
     /// Another timeline that may be the one in use.
     rival_timeline: Option<u32>,
-    /// Missing segments that may still be on their way.
+    /// Missing segments whose upload may still be in progress.
     pending: Vec<String>,
 }
 

@@ -64,7 +64,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             Pushed::default()
         }
         path => {
-            // Replicas have to agree on the config before they are used.
+            // With replicas, the config must be read from the store, to check that they agree.
             let may_defer = path.is_some() && args.key.is_some() && choice.replicas.is_empty();
             let config = if may_defer { Configured::ByKey } else { Configured::ByStore };
             let repository = match &args.key {
@@ -77,7 +77,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
                 }
                 None => check(&repository)?,
             };
-            // The quorum has the file. A replica that lacks it must not make the server keep its log.
+            // A quorum has the file. A lagging replica must not fail the command, or the server would retain its WAL.
             replicas::linger(repository.client(), context);
             pushed
         }
@@ -86,12 +86,12 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         let Pushed { files, stored_bytes } = pushed;
         context.output.document(&object! { schema: "lifeboat.wal-push/1", files, stored_bytes })?;
     }
-    // Lost snapshots are no reason either.
+    // Lost snapshots must not fail the command either.
     context.has_lost_snapshots.set(false);
     Ok(Outcome::Done)
 }
 
-/// Stores an empty object, which stays: a writer cannot delete.
+/// Tests write access by storing an empty object. It is left behind, because a writer cannot delete.
 fn check(repository: &Repository) -> Result<Pushed, Failure> {
     push::expect_member(repository)?;
     match repository.client().create(&Key::new(format!("{PREFIX}probe"))?, Bytes::new()) {

@@ -1,4 +1,4 @@
-//! `lifeboat wal setup`: prints or sets what a server needs to archive its log, and proves that it does.
+//! `lifeboat wal setup`: prints or applies the settings for WAL archiving, and verifies that archiving works.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -24,7 +24,7 @@ use operations::setup::archiver::{self, failed};
 use serde::Serialize;
 
 const RELOAD: &str = "SELECT pg_reload_conf();";
-/// The pause between two looks for the segment.
+/// How often to check whether the segment has arrived.
 const LOOK: Duration = Duration::from_millis(200);
 
 /// Make PostgreSQL archive its WAL into the repository, and prove it with one segment
@@ -154,7 +154,7 @@ fn expect_own_timeline(
     if end > written { Err(Failure::new(ErrorKind::Failed, FOREIGN)) } else { Ok(()) }
 }
 
-/// Goes back to the archiving that worked `before`, if the server fails with the new one.
+/// Restores the previous archive settings if they worked and the new ones fail.
 fn revert(home: &Home<'_>, source: &Source, before: &Archiving, failure: Failure) -> Failure {
     if before.failing.is_some() || source.archiving().is_ok_and(|now| now.failing.is_none()) {
         return failure;
@@ -183,7 +183,7 @@ fn home<'a>(source: &'a Source, archiving: &Archiving) -> Result<Home<'a>, Failu
     Home::open(source, directory).map_err(failed)
 }
 
-/// Ends a segment, and returns its name once the repository has it.
+/// Forces a segment switch, and returns its name once the repository has it.
 fn prove(
     source: &Source,
     archiving: &Archiving,
@@ -194,7 +194,7 @@ fn prove(
     let segment = source.finish_segment().map_err(failed)?;
     let system = archiving.system.parse().unwrap_or_default();
     let (begun, interrupt) = (Instant::now(), context.interrupt()?);
-    // Another server may have stored a segment of this name, so this one has to say that it succeeded.
+    // Another server may have stored a segment of this name, so also check that this server has archived it.
     let is_done = format!("SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name = '{segment}.ready'");
     while begun.elapsed() < wait && !interrupt.is_set() {
         if is_stored(repository, system, &segment)? && source.sql(&is_done).map_err(failed)? == "0" {

@@ -1,4 +1,4 @@
-//! Brings the files of a base backup to the stages of its places.
+//! Restores the files of a base backup into the staging directories.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -36,14 +36,14 @@ use crate::manifest::{self, Manifest};
 /// The first version whose tar has a manifest.
 const MANIFEST_SINCE: u32 = 13;
 
-/// What the base backup has said.
+/// Metadata read from the staged base backup.
 pub struct Fetched {
     pub control: Control,
-    /// Its `postgresql.auto.conf`, in whose place the stage has one that lets no server start.
+    /// Its `postgresql.auto.conf`, which the staging directory replaces with one that prevents a server from starting.
     pub auto: Vec<u8>,
     /// Its configuration files, by their original paths.
     pub configuration: BTreeMap<PathBuf, Vec<u8>>,
-    /// Where a delta has put the part of the old cluster's log that was never archived.
+    /// Where a delta has put the part of the old cluster's WAL that was never archived.
     pub kept: Option<PathBuf>,
 }
 
@@ -63,7 +63,7 @@ pub fn layout(supply: &Supply<'_>) -> Result<Layout, LoadError> {
         read(supply, manifest::FILE).map(|text| serde_json::from_slice::<Manifest>(&text).ok()?.cluster);
     match described {
         Ok(Some(layout)) => Ok(layout),
-        // A tar has one place, and can do without.
+        // A tar has only a data directory, so it needs no layout.
         Ok(None) | Err(LoadError { kind: ErrorKind::Damage, .. }) if tar(supply).is_some() => {
             let data = supply.dump.details.get(base::DIRECTORY).map(PathBuf::from).unwrap_or_default();
             Ok(Layout { data, ..Layout::default() })
@@ -137,7 +137,7 @@ fn take_over(old: &Path, new: &Path) -> io::Result<()> {
         .try_for_each(|name| fs::copy(old.join(name), new.join(name)).map(drop))
 }
 
-/// Makes `link` lead to `to`: by a relative path, which also serves where the way from the root is closed.
+/// Creates a relative symlink to `to`, which also works if the owner cannot traverse the absolute path.
 fn link(site: &Site<'_>, link: &Path, to: &Path) -> Result<(), LoadError> {
     let above = link.parent().unwrap_or(link);
     let common = above.components().zip(to.components()).take_while(|(one, other)| one == other).count();
@@ -146,7 +146,7 @@ fn link(site: &Site<'_>, link: &Path, to: &Path) -> Result<(), LoadError> {
     site.owner.act(|| relink(link, &way)).map_err(cannot("create", link))
 }
 
-/// Gives the stage the tablespace `oid`.
+/// Links the tablespace `oid` into the staged data directory.
 pub fn link_tablespace(site: &Site<'_>, oid: u32, home: &Home) -> Result<(), LoadError> {
     let stage = site.stage_of(home);
     let own = stage.join(&site.layout.version_directory);
@@ -191,7 +191,7 @@ fn unpack(
     Ok(auto)
 }
 
-/// Returns the backup's `postgresql.auto.conf`, and where a delta has kept the old log.
+/// Returns the backup's `postgresql.auto.conf`, and where a delta has kept the old WAL.
 fn restore_all(site: &Site<'_>, supply: &Supply<'_>) -> Result<(Vec<u8>, Option<PathBuf>), LoadError> {
     let auto = match read(supply, &format!("{DATA}/{AUTO}")) {
         Err(LoadError { kind: ErrorKind::Usage, .. }) => Vec::new(),
@@ -225,7 +225,8 @@ fn restore_all(site: &Site<'_>, supply: &Supply<'_>) -> Result<(Vec<u8>, Option<
     Ok((auto, kept))
 }
 
-/// Before a delta: keeps the segments that were never archived, and removes what the new cluster has no place for.
+/// Before a delta: keeps the segments that were never archived, and removes the tablespaces that the new cluster does
+/// not have.
 fn clear_old(site: &Site<'_>) -> Result<Option<PathBuf>, LoadError> {
     let place = site.log.as_ref().map_or(&site.data, |(place, _)| place);
     let log = site.log_stage();
@@ -252,7 +253,7 @@ fn clear_old(site: &Site<'_>) -> Result<Option<PathBuf>, LoadError> {
             fs::rename(log.join(name), aside.join(name))?;
         }
         dropped.iter().try_for_each(|dir| remove(dir))?;
-        // A link may lead to the log of the original.
+        // A link may lead to the original's WAL.
         if log.is_symlink() { remove(&log) } else { Ok(()) }
     };
     site.owner.act(clear).map_err(cannot("clear", &site.data.dir))?;
@@ -274,7 +275,8 @@ fn mounted(dir: &Path) -> Vec<String> {
     all.flat_map(below).collect()
 }
 
-/// Makes `to` hold the directory `from` of the base backup, and apart from what is `spared` nothing else.
+/// Restores the directory `from` of the base backup to `to`. A delta also deletes extraneous files, except the excluded
+/// ones.
 fn restore(
     site: &Site<'_>,
     supply: &Supply<'_>,
@@ -292,7 +294,7 @@ fn restore(
     let mut options = RestoreOptions::new(to, repository.state_dir());
     options.selection.subpath = Some(format!("{}/{from}", supply.dump.path).into_bytes());
     options.selection.exclude = spared;
-    // A delta may be the remedy for pages that have rotted, which no time stamp shows.
+    // A delta may be meant to repair corrupt pages, which timestamps do not reveal.
     (options.delete, options.resume, options.overwrite) = (site.is_delta(), false, Overwrite::Always);
     options.owners.mode = OwnerMode::None;
     if let Some(saved) = site.layout.owner.filter(|_| process::is_root()) {

@@ -1,4 +1,4 @@
-//! What the cluster that is replaced has had, and neither a base backup nor the log brings back.
+//! The state of the replaced cluster that neither a base backup nor the WAL restores: slots, settings and server logs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -34,7 +34,7 @@ impl Former {
         Self { slots: slots.collect(), settings: settings(site) }
     }
 
-    /// In sentences, once the recovered cluster is in its places.
+    /// Describes the lost slots and settings. Call this once the recovered cluster is in place.
     pub fn losses(self, site: &Site<'_>) -> Vec<String> {
         let now = settings(site);
         let shown = |(name, value): (String, String)| {
@@ -59,7 +59,7 @@ impl Former {
     }
 }
 
-/// Reads the server's paths on this machine, with no more than its account's rights.
+/// Reads the server's paths on this machine, with no more than its account's permissions.
 struct Files<'a>(&'a Site<'a>);
 
 impl configuration::Reader for Files<'_> {
@@ -78,7 +78,8 @@ impl configuration::Reader for Files<'_> {
     }
 }
 
-/// The settings in the files at the original's paths. Included files usually have the last word but one.
+/// The settings in the files at the original's paths. Included files usually override the main file;
+/// `postgresql.auto.conf` overrides all.
 fn settings(site: &Site<'_>) -> BTreeMap<String, String> {
     let (data, files) = (&site.layout.data, &mut Files(site));
     let paths = site.layout.configuration.clone().unwrap_or_else(|| ConfigurationPaths::usual(data));
@@ -92,7 +93,7 @@ fn settings(site: &Site<'_>) -> BTreeMap<String, String> {
     texts.iter().flat_map(|text| configuration::lines(text)).filter_map(configuration::setting).collect()
 }
 
-/// The files of the server's own log in the data directory that is replaced. They tell what has led to the recovery.
+/// The server's log files in the replaced data directory. They show what led to the recovery.
 pub fn logs(site: &Site<'_>) -> Vec<PathBuf> {
     let (data, named) = (&site.data.dir, Path::new(site.layout.setting("log_directory").unwrap_or("log")));
     let named = named.strip_prefix(&site.layout.data).unwrap_or(named);
@@ -110,7 +111,8 @@ pub fn logs(site: &Site<'_>) -> Vec<PathBuf> {
     all.filter(|path| site.is_in_place && data.join(path).is_file()).collect()
 }
 
-/// Links them into the new cluster; a delta has spared them. One that fails is still in the cluster that is set aside.
+/// Hard-links the server logs into the new cluster; a delta leaves them in place. If a link fails, the file remains in
+/// the old cluster.
 pub fn keep_logs(site: &Site<'_>) {
     for path in logs(site).iter().filter(|_| !site.is_delta() && site.data.stage != site.data.dir) {
         let new = site.data.stage.join(path);

@@ -1,4 +1,4 @@
-//! The journal of the renames that put a cluster in its places.
+//! The journal of the renames that move a cluster into place.
 //!
 //! `PG_VERSION` leaves first and arrives last, so no server starts on a mixture. If it is missing after a crash, the
 //! next recovery plays the journal backwards.
@@ -13,7 +13,7 @@ use crate::cluster::recover::place::{ASIDE, Place, exists, remove};
 use crate::error::{LoadError, cannot};
 
 pub const VERSION: &str = "PG_VERSION";
-/// In the stage of the data directory: the journal, and the links that the old cluster gets.
+/// A directory in the staged data directory, for the journal and the old cluster's new links.
 pub const WORK: &str = "pgsql_tmp.lifeboat-moves";
 
 pub type Move = (ExactPath, ExactPath);
@@ -26,7 +26,7 @@ pub fn is_under_way(data: &Place) -> bool {
     !exists(&data.dir.join(VERSION)) && data.stages().iter().any(|stage| exists(&journal(stage)))
 }
 
-/// Takes back the moves of an attempt that has not finished them.
+/// Rolls back the renames of an unfinished attempt.
 pub fn undo(data: &Place, owner: Owner) -> Result<(), LoadError> {
     for path in data.stages().iter().filter(|_| is_under_way(data)).map(|stage| journal(stage)) {
         let moves: Vec<Move> =
@@ -36,7 +36,7 @@ pub fn undo(data: &Place, owner: Owner) -> Result<(), LoadError> {
         {
             owner.act(|| fs::rename(to, from)).map_err(cannot("move back", to))?;
         }
-        // What was made to hold the old cluster is empty again.
+        // Remove the directories created for the old cluster, which are empty again.
         let is_aside =
             |dir: &&Path| dir.extension().is_some_and(|end| end.to_string_lossy().starts_with(ASIDE));
         moves

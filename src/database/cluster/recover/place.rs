@@ -1,8 +1,9 @@
-//! One directory of a cluster that is being recovered, with the stage on which its new contents are prepared.
+//! One directory of a cluster that is being recovered, with the staging directory in which its new contents are
+//! prepared.
 //!
-//! The directory may be a mount point, so it is never renamed: its entries are. Where it holds an old cluster, stage
-//! and old contents lie beside it, if that is the same file system. Otherwise they lie inside, under names that
-//! base backups leave out.
+//! The directory may be a mount point, so it is never renamed: its entries are. If it holds an old cluster, the staging
+//! directory and the old contents go beside it, provided that is the same file system. Otherwise they go inside, under
+//! names that base backups leave out.
 
 use std::ffi::OsString;
 use std::fs::{self, DirBuilder};
@@ -101,7 +102,7 @@ impl Place {
         self.dir.join(format!("{UNSAVED}.{name}"))
     }
 
-    /// Wherever a stage may lie, such as that of a killed attempt.
+    /// The possible paths of a staging directory, including one left by a killed attempt.
     pub fn stages(&self) -> [PathBuf; 2] {
         [self.beside(STAGE), self.inside(STAGE)]
     }
@@ -129,7 +130,7 @@ impl Place {
         make().map_err(cannot("create", &self.dir))
     }
 
-    /// Makes an empty stage.
+    /// Creates an empty staging directory.
     pub fn make_stage(&mut self, owner: Owner) -> Result<(), LoadError> {
         let [beside, inside] = self.stages();
         let fits_beside = !self.contents().is_empty() && !is_mount_point(&self.dir);
@@ -161,7 +162,7 @@ impl Place {
         Ok(inside)
     }
 
-    /// Removes every stage. The account may fill one with links, which this does not follow.
+    /// Removes all staging directories. The account may fill one with links, which this does not follow.
     pub fn clear(&self) -> Result<(), LoadError> {
         self.stages().iter().try_for_each(|stage| remove(stage).map_err(cannot("remove", stage)))
     }

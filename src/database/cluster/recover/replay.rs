@@ -1,11 +1,11 @@
-//! Replays the archived log on a restored base backup.
+//! Replays archived WAL on a restored base backup.
 //!
 //! A server of our own does that, and nobody can connect to it. It needs neither a key nor a network: its
-//! `restore_command` only tells us which segment it wants next, and we put that into `pg_wal`. Each segment is looked
-//! at first. If it needs other limits than the server has, the server is started again with those.
+//! `restore_command` only tells us which segment it wants next, and we put that into `pg_wal`. Each segment is
+//! inspected first. If it needs other limits than the server has, the server is started again with those.
 //!
-//! The result counts only if the new timeline begins exactly where the log was found to end: PostgreSQL 12 opens
-//! for business wherever the log runs out.
+//! The result counts only if the new timeline begins exactly where the WAL was found to end: PostgreSQL 12 accepts
+//! connections wherever the WAL runs out.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
@@ -39,16 +39,16 @@ use crate::manifest::layout::UNSAVED;
 
 /// Segments that wait on disk for the server.
 const AHEAD: usize = 2;
-/// The log does not record this limit, and room for many costs little.
+/// The WAL does not record the limit on replication origins, and a high one costs little.
 pub const ORIGINS: u64 = 4096;
 
 /// The outcome of a replay.
 pub struct Replayed {
     /// The limits at its end.
     pub limits: Limits,
-    /// False if the backup's own log was left to the first real start.
+    /// False if the backup's own WAL is left for the first real start to replay.
     pub has_run: bool,
-    /// True if the log has made a table unlogged, or created such a one.
+    /// True if the WAL created an unlogged table, or made a table unlogged.
     pub has_new_unlogged: bool,
     /// What a server with the default settings needs for segments of this size.
     pub log_sizes: Vec<(&'static str, String)>,
@@ -77,7 +77,7 @@ pub fn origins_setting(major: u32) -> &'static str {
     if major < 18 { "max_replication_slots" } else { "max_active_replication_origins" }
 }
 
-/// Options that keep a server to itself, and from changing any data.
+/// Settings that isolate a server and keep it from changing any data.
 pub fn secluded(major: u32) -> BTreeMap<String, String> {
     let mut options =
         vec![("listen_addresses", ""), ("unix_socket_directories", "."), ("unix_socket_group", "")];
@@ -100,7 +100,7 @@ fn draft(log: &Path, name: &str) -> PathBuf {
     log.join(format!("{UNSAVED}.{name}"))
 }
 
-/// Puts a draft into the log, as a file that need not be archived.
+/// Renames a temporary file into `pg_wal`, and marks it as already archived.
 fn publish(owner: Owner, log: &Path, name: &str) -> Result<(), LoadError> {
     let publish = || {
         fs::write(log.join(format!("archive_status/{name}.done")), "")?;
@@ -137,13 +137,13 @@ fn segments(log: &Path) -> Vec<String> {
 struct Replaying<'r, 'a> {
     site: &'r mut Site<'a>,
     supply: &'r Supply<'r>,
-    /// The limits that the log has come to, and those that the server needs for all up to there.
+    /// The limits at the current WAL position, and those that the server needs to replay everything up to it.
     limits: Limits,
     needed: Limits,
     needs_libraries: bool,
-    /// That of the backup's checkpoint.
+    /// The timeline of the backup's checkpoint.
     first_timeline: u32,
-    /// True if the server cannot go on as it was started.
+    /// True if the server must be restarted with other settings or mounts.
     is_outdated: bool,
 }
 
@@ -259,7 +259,8 @@ fn unlogged(site: &Site<'_>) -> BTreeSet<PathBuf> {
 }
 
 impl Replaying<'_, '_> {
-    /// `is_enclosed` is true for a server in a container, which has only the places that it was started with.
+    /// Raises limits and adds tablespaces as a segment requires. A server in a container sees only the directories that
+    /// it was started with.
     fn provide_for(&mut self, needs: Needs, is_enclosed: bool) -> Result<(), LoadError> {
         for limits in needs.limits {
             let needed = limits.after(&self.needed);
@@ -416,7 +417,7 @@ impl Replaying<'_, '_> {
     }
 }
 
-/// True if the log in `log` has a record where `control` says that its last checkpoint is.
+/// True if the WAL in `log` has a record where `control` says that its last checkpoint is.
 fn has_checkpoint(log: &Path, control: &Control) -> bool {
     let own = segments(log).into_iter().filter(|name| name.starts_with(&format!("{:08X}", control.timeline)));
     let mut found = false;

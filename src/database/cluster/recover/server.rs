@@ -28,7 +28,8 @@ const AS_OWNER: &str = script!("server/as_owner.sh");
 /// Prints the first directory, among the arguments and in `PATH`, with the server of the major version `$1`.
 const FIND: &str = script!("server/find.sh");
 
-/// Runs a server in `$1` until it is ready, or ends by itself; also if we are killed. Its descriptors 3 and 4 lead to us.
+/// Runs a server in `$1` until it is ready, or ends by itself; also if we are killed. Its descriptors 3 and 4 are pipes
+/// to this process.
 const SERVE: &str = script!("server/serve.sh");
 
 /// The most lines of a server's log that a message quotes.
@@ -65,7 +66,7 @@ impl Run {
 }
 
 impl<'a> Server<'a> {
-    /// Decides whose the cluster will be. No server runs as root.
+    /// Chooses the account that will own the cluster. No server runs as root.
     pub fn choose(
         recovery: &'a Recovery,
         layout: &Layout,
@@ -155,7 +156,7 @@ impl<'a> Server<'a> {
 
     /// `command` as the owner, on this machine.
     fn as_owner(&self, command: CommandLine, dir: &Path) -> CommandLine {
-        // Only `setpriv` gives the account its further groups, such as that which may read the key for TLS.
+        // Only `setpriv` gives the account its supplementary groups, such as the one that may read the TLS key.
         let has_groups =
             self.account.is_some() && self.owner.uid != 0 && Path::new("/usr/bin/setpriv").exists();
         if !self.must_open(dir) && !has_groups {
@@ -252,7 +253,7 @@ impl<'a> Server<'a> {
 
 /// The `restore_command` for [`Server::run`].
 pub const ASK: &str = "echo %f >&4 && read -r status <&3 && exit $status; exit 200";
-/// Its status at which the server gives up, and that at which it looks into `pg_wal`.
+/// Exit statuses of that command: the first aborts the recovery, the second makes the server look in `pg_wal`.
 pub const FATAL: u8 = 200;
 pub const NOT_ARCHIVED: u8 = 1;
 

@@ -1,7 +1,7 @@
 //! Gives a recovered cluster its configuration.
 //!
-//! In its original place it gets the files back where they were. Anywhere else they are gathered in its data
-//! directory. What must differ from the original is added to `postgresql.auto.conf`, which has the last word.
+//! If it is restored in place, the files go back to their original paths. Otherwise they are gathered in its data
+//! directory. What must differ from the original is added to `postgresql.auto.conf`, which overrides all other files.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -25,7 +25,7 @@ use crate::manifest::layout::{ConfigurationPaths, joined};
 
 /// PostgreSQL's default for the number of replication origins.
 const ORIGINS_USUAL: u64 = 10;
-/// A throwaway server has none of the original's settings.
+/// A sandbox server has none of the original's settings.
 const PREPARED_GENEROUS: u32 = 1000;
 /// Preloaded libraries that do nothing by themselves.
 const PASSIVE: [&str; 6] =
@@ -33,7 +33,7 @@ const PASSIVE: [&str; 6] =
 const MINIMAL: [&str; 3] =
     ["# The base backup has no configuration; these are the defaults.\n", "local all all peer\n", ""];
 
-/// The configuration that a cluster has got.
+/// The configuration written for a recovered cluster.
 #[derive(Default)]
 pub struct Settled {
     /// Its three main files, if any lies elsewhere than a server looks for it.
@@ -112,7 +112,7 @@ pub fn settle(
     }
     settled.added.extend(site.recovery.settings.clone());
     auto.extend(settled.added.iter().flat_map(|(name, value)| configuration::line(name, value).into_bytes()));
-    // The backup of a standby is one again only in its own place.
+    // The backup of a standby stays a standby only if it is restored in place.
     let stays_standby = site.is_in_place && !replayed.has_run && purpose != Purpose::Throwaway;
     let signals = ["standby.signal", "recovery.signal"].map(|name| stage.join(name));
     site.owner
@@ -245,7 +245,7 @@ impl Settled {
         replayed.limits.raised_since(&fetched.control.limits).for_each(|(name, value)| self.add(name, value));
         let (setting, origins) = (origins_setting(major), origins(&site.data.stage));
         if origins > layout.setting(setting).and_then(|count| count.parse().ok()).unwrap_or(ORIGINS_USUAL) {
-            // The log does not say what it was raised to; this leaves room for as many more.
+            // The WAL does not record the raised limit, so use twice the current count.
             self.add(setting, 2 * origins);
         }
         let raised = self.added.iter().filter(|(name, _)| !before.contains_key(*name));
@@ -274,7 +274,7 @@ impl Settled {
                 self.add("synchronous_standby_names", "");
             }
             let preloaded = layout.settings.get("shared_preload_libraries");
-            // A role that may only replicate is not told.
+            // The setting is unknown if the backup used a replication-only role.
             if preloaded.is_none_or(|all| all.split(',').any(|name| !PASSIVE.contains(&name.trim()))) {
                 self.add("max_worker_processes", 0);
                 let text = "extensions such as pg_cron run no jobs, for those may reach the original, and no query runs in parallel; \
@@ -290,7 +290,7 @@ impl Settled {
         }
         if purpose == Purpose::Standby {
             self.add("primary_slot_name", "");
-            // It would follow the highest, which may be that of a server that was promoted by mistake.
+            // By default it follows the latest timeline, which may belong to a server that was promoted by mistake.
             let followed = site.recovery.replay.as_ref().map_or(u32::MAX, |replay| replay.stretch.timeline);
             let files = names(&site.log_stage()).into_iter().filter_map(|name| File::parse(name.to_str()?));
             if let Some(later) = files.map(File::timeline).filter(|timeline| *timeline > followed).max() {
@@ -309,7 +309,7 @@ impl Settled {
         }
     }
 
-    /// Once the cluster is in its places: replaces the files that differ. Returns where old things are kept.
+    /// Replaces the files that differ, once the cluster is in place. Returns the paths where old files are kept.
     pub fn finish(&mut self, site: &Site<'_>) -> Result<Vec<PathBuf>, LoadError> {
         let mut kept = Vec::from_iter(self.kept.take());
         for (path, text) in std::mem::take(&mut self.differing) {
@@ -330,7 +330,7 @@ impl Settled {
     }
 }
 
-/// Writes a file of the configuration with no more than the account's rights; the old one is copied `aside`.
+/// Writes a file of the configuration with no more than the account's permissions; the old one is copied `aside`.
 fn write_outside(site: &Site<'_>, path: &Path, text: &[u8], aside: Option<&Path>) -> Result<(), LoadError> {
     let write = || {
         use std::io::Write as _;

@@ -1,4 +1,4 @@
-//! The places of a cluster that is being recovered, from the moment they are claimed until they are given up.
+//! The directories of a cluster that is being recovered, from when they are locked until they are released.
 
 mod admit;
 mod homes;
@@ -38,10 +38,10 @@ pub struct Site<'a> {
     /// True if the data directory has the path of the original.
     pub is_in_place: bool,
     pub data: Place,
-    /// The log's place, and the link to it; none if `pg_wal` is a mount point.
+    /// The WAL directory, and the target of its link; there is no link if `pg_wal` is a mount point.
     pub log: Option<(Place, Option<PathBuf>)>,
     pub homes: BTreeMap<u32, Home>,
-    /// The places of the tablespaces that lie outside the data directory, by their directories.
+    /// The tablespace directories outside the data directory, by path.
     pub apart: BTreeMap<PathBuf, Place>,
     /// The links of the cluster that is there, each with the directory that it leads to.
     pub old_links: BTreeMap<PathBuf, PathBuf>,
@@ -59,7 +59,7 @@ impl Drop for Site<'_> {
 }
 
 impl<'a> Site<'a> {
-    /// Checks the places of the base backup, and makes their stages.
+    /// Checks and locks the target directories, and creates their staging directories.
     pub fn claim(
         recovery: &'a Recovery,
         layout: Layout,
@@ -109,7 +109,7 @@ impl<'a> Site<'a> {
         self.places().map(|place| place.dir.clone()).collect()
     }
 
-    /// Where the log is prepared.
+    /// The staging directory for the WAL.
     pub fn log_stage(&self) -> PathBuf {
         self.log.as_ref().map_or_else(|| self.data.stage.join(LOG), |(place, _)| place.stage.clone())
     }
@@ -122,7 +122,7 @@ impl<'a> Site<'a> {
         }
     }
 
-    /// Adds a tablespace that the log creates at `location`. Returns true if it has a new place.
+    /// Adds a tablespace that the WAL creates at `location`. Returns true if that adds an external directory.
     pub fn add_tablespace(
         &mut self,
         oid: u32,
@@ -135,7 +135,7 @@ impl<'a> Site<'a> {
         let new = self.choose_home(oid, None, location, supply)?;
         if let Some(place) = new.clone() {
             self.prepare(place.clone())?;
-            // The log has all of its contents.
+            // Replaying the WAL recreates all of its contents.
             let old = place.dir.join(&self.layout.version_directory);
             self.owner
                 .act(|| if self.is_delta() { remove(&old) } else { Ok(()) })

@@ -1,6 +1,6 @@
-//! Finds the command that starts a recovered cluster, and tries its configuration.
+//! Finds the command that starts a recovered cluster, and tests its configuration.
 //!
-//! The trial is a real start in the final places, in which nobody can connect and nothing is archived. What this
+//! The test is a real start in the final directories, in which nobody can connect and nothing is archived. What this
 //! machine lacks, and the data do not need, is switched off in the command.
 
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ use crate::cluster::recover::site::{AUTO, Site};
 
 const PORT: u16 = 5432;
 const SOCKETS: &str = "unix_socket_directories";
-/// What a server says when it lacks something that it can do without, and the setting that lets it.
+/// Error messages about a missing optional feature, each with the setting that disables the feature.
 const DISPENSABLE: [(&[&str], &str, &str); 3] = [
     (&["could not access file", "could not load library"], "shared_preload_libraries", ""),
     (&["certificate", "private key file", "SSL is not supported"], "ssl", "off"),
@@ -113,7 +113,7 @@ fn written_in(data: &Path) -> Options {
 
 /// The options that give the server a port and a directory for its socket that it can use here.
 fn free_address(site: &Site<'_>, added: &Options) -> Options {
-    // The server keeps some settings from a role that may only replicate.
+    // The server hides some settings from a replication-only role.
     let written = written_in(&site.data.dir).remove(SOCKETS);
     let setting = |name: &str| added.get(name).map(String::as_str).or(site.layout.setting(name));
     let sockets: Vec<&str> = setting(SOCKETS)

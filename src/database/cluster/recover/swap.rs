@@ -1,4 +1,4 @@
-//! Moves the old cluster out of its places, and the new one in: all of it, or nothing.
+//! Moves the old cluster out of its directories, and the new one in: all of it, or nothing.
 //!
 //! Each step is a rename, and all are written to a journal first.
 
@@ -16,7 +16,7 @@ use crate::cluster::recover::site::{LOG, Site};
 use crate::error::{LoadError, cannot};
 use crate::manifest::layout::moved;
 
-/// Gives the new cluster its final links, and drops the places of tablespaces that the log has dropped.
+/// Gives the new cluster its final links, and discards the staging directories of tablespaces that the WAL dropped.
 fn finish_links(site: &mut Site<'_>) -> Result<(), LoadError> {
     let links = site.data.stage.join("pg_tblspc");
     site.homes.retain(|oid, _| exists(&links.join(oid.to_string())));
@@ -59,7 +59,7 @@ pub fn put_in_place(site: &mut Site<'_>) -> Result<Vec<PathBuf>, LoadError> {
     site.owner.act(|| fs::write(&path, text)).map_err(cannot("write", &path))?;
     sync_file_system(&path)?;
     for (at, (ExactPath(from), ExactPath(to))) in moves.iter().enumerate() {
-        // Different file systems keep no order among their changes.
+        // Sync after the first rename and before the last: changes on different file systems are not ordered.
         let is_turn = at == 1 || at + 1 == moves.len();
         let synced = site
             .places()
@@ -99,7 +99,7 @@ fn moves(site: &Site<'_>) -> Result<(Vec<Move>, Vec<PathBuf>), LoadError> {
     links.extend(
         site.log.iter().filter(|(_, link)| link.is_none()).map(|(place, _)| (LOG.into(), place.dir.clone())),
     );
-    // The old cluster must lead to its own files, or starting it would destroy the new one.
+    // The old cluster's links must point to its own files, or starting it would destroy the new one.
     for (number, (name, old)) in links.iter().enumerate() {
         let inner = || moved(old, asides.get_key_value(&data.dir).into_iter());
         let (Some(aside), Some(to)) = (asides.get(&data.dir), asides.get(old).cloned().or_else(inner)) else {

@@ -49,7 +49,7 @@ impl Saving<'_> {
             let mut is_apart = self.is_overtaken(extent)?;
             if faults.is_empty() && !is_apart {
                 faults.extend(self.wait_for_log(extent, is_ours)?);
-                // The archiver has failed at a name that the repository has.
+                // The WAL has also diverged if archiving failed for a segment name that the repository already has.
                 let name = segment_name(
                     extent.timeline,
                     extent.end.segment_before(self.facts.size_bits()),
@@ -103,7 +103,7 @@ impl Saving<'_> {
         let (Some(key), Some(addresses)) = (read(KEY), read(ADDRESSES)) else {
             return Ok(vec!["the data directory lacks the archiver's files".to_owned()]);
         };
-        // The server takes a program that is not found for a crash, and counts no failure.
+        // The server treats a missing program as a crash, and does not count it as a failure.
         let script = read("push").map(|text| String::from_utf8_lossy(&text).into_owned()).unwrap_or_default();
         let call = script.lines().find_map(|line| line.strip_prefix("exec ")?.split_once(" wal push"));
         if let Some((program, _)) = call.filter(|(program, _)| program.starts_with('/'))

@@ -1,4 +1,4 @@
-//! What a server says of itself before a base backup.
+//! The server's version, settings and tablespaces, queried before a base backup.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -36,7 +36,7 @@ pub struct Facts {
     pub major: u32,
     pub system: String,
     catalog_version: u32,
-    /// As SQL writes it.
+    /// Quoted as an SQL identifier.
     pub role: String,
     pub is_superuser: bool,
     pub may_replicate: bool,
@@ -61,7 +61,7 @@ impl Facts {
         self.segment_bytes.trailing_zeros()
     }
 
-    /// The layout, except for what only the files tell.
+    /// The layout, except for the parts that must be read from the file system.
     pub fn layout(&self, container: Option<&Found>) -> Layout {
         let mut settings = self.settings.clone();
         let [data, main, hba, ident] = ["data_directory", "config_file", "hba_file", "ident_file"]

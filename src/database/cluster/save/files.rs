@@ -1,7 +1,8 @@
 //! A base backup as ordinary files, read between `pg_backup_start` and `pg_backup_stop`.
 //!
-//! Files change and vanish meanwhile, which is no fault: the log of that time mends them. What `pg_basebackup`
-//! leaves out is left out. Unlike it, this follows links to the server's own files, and saves what lies behind them.
+//! Files change and vanish meanwhile, which is harmless: replaying the backup's WAL makes them consistent. What
+//! `pg_basebackup` leaves out is left out. Unlike it, this follows links to the server's own files, and saves what lies
+//! behind them.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -82,7 +83,7 @@ struct Walk<'w, 'a> {
     saving: &'w mut Saving<'a>,
     log: HeldLog,
     start: Lsn,
-    /// That of the data directory, whose owner all files get.
+    /// The metadata of the data directory, whose owner all files get.
     top: Stat,
     /// The tablespaces' directories, which may lie inside the data directory.
     apart: Vec<Stat>,
@@ -114,7 +115,7 @@ impl Saving<'_> {
             places.push(AttachedFile { bytes: walk.bytes - before, ..file(path, PLACE, &oid.to_string()) });
         }
         let Walk { mut log, damaged, .. } = walk;
-        // On a standby, this file says how far the log must be replayed, so it is read last.
+        // On a standby, this file says how far the WAL must be replayed, so it is read last.
         put_bytes(self.sink, &format!("{DATA}/global/pg_control"), &top, &control(data)?)?;
         let stopped = format!("SELECT json_build_object('end', lsn, 'label', labelfile) FROM {stop}");
         let Stopped { end, label } = self.session.json(&stopped)?;
@@ -131,7 +132,7 @@ impl Saving<'_> {
         Ok((Some(Extent { start, end, timeline }), manual(DATA, steps, &self.facts.version)))
     }
 
-    /// The cluster's directory in each tablespace; they go into the layout. The log has those that come later.
+    /// The cluster's directory in each tablespace; they go into the layout. Tablespaces created later are in the WAL.
     fn open_tablespaces(&mut self, data: &Path) -> Result<Vec<(u32, DirHandle)>, ContributeError> {
         let (links, mut opened) = (data.join("pg_tblspc"), Vec::new());
         for entry in links.read_dir().map_err(fault(links.display().to_string()))?.flatten() {

@@ -1,4 +1,4 @@
-//! Adds the log that is written during a base backup to its files.
+//! Adds the WAL that is written during a base backup to its files.
 //!
 //! Finished segments are stored as the backup goes, and its slot moves on. So a backup that takes all night does
 //! not fill the server's disk.
@@ -18,7 +18,7 @@ use crate::client::fault;
 use crate::cluster::save::Saving;
 use crate::manifest::layout::DATA;
 
-/// The time between two looks for finished segments.
+/// How often to check for finished segments.
 const LOOK: Duration = Duration::from_secs(5);
 
 struct Slice<'a>(&'a [u8]);
@@ -61,7 +61,7 @@ impl HeldLog {
         Ok(Self { directory, top: top.clone(), next, looked: Instant::now(), names: Vec::new(), bytes: 0 })
     }
 
-    /// Stores the segments that the server has finished, if it is time to look.
+    /// Stores the segments that the server has finished, if the poll interval has passed.
     pub fn keep_up(&mut self, saving: &mut Saving<'_>) -> Result<(), ContributeError> {
         if self.looked.elapsed() < LOOK {
             return Ok(());

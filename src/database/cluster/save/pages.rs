@@ -1,7 +1,7 @@
 //! Reads a file of a running cluster, and verifies the checksums of its pages.
 //!
 //! A page that the server is writing looks damaged too. So one counts only if it reads the same again, and if the
-//! backup's log will not replace it anyway.
+//! backup's WAL will not replace it anyway.
 
 use std::fs::File;
 use std::io;
@@ -19,7 +19,7 @@ use crate::cluster::save::facts::Facts;
 /// Time for a write to end. Only the first damaged pages of a file get it.
 const PAUSE: Duration = Duration::from_millis(100);
 const PAUSES_MAX: usize = 3;
-/// A page that claims a position further past the backup's beginning has garbage there.
+/// A page LSN more than this far past the start of the backup is garbage.
 const LOG_MAX_BYTES: u64 = 1 << 42;
 
 /// What the name of a file of a table or index says, such as `16384_fsm.2` or `t3_16384`.
@@ -62,7 +62,7 @@ pub struct Pages {
 pub struct Checked {
     file: File,
     at: u64,
-    /// The length when it was opened; the log has what is added later.
+    /// The length when it was opened; the WAL has what is added later.
     size: u64,
     pages: Option<Pages>,
     damaged: Vec<u32>,
@@ -73,7 +73,7 @@ impl Checked {
         Self { file, at: 0, size, pages, damaged: Vec::new() }
     }
 
-    /// The damaged blocks, in words.
+    /// A description of the damaged blocks.
     pub fn damage(&self) -> Option<String> {
         match self.damaged[..] {
             [] => None,

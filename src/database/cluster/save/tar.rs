@@ -1,6 +1,6 @@
-//! A base backup by `pg_basebackup`, for a server whose files cannot be read here: one tar, with the log at its
-//! end. The program streams only a cluster without further tablespaces. From version 13 on the tar has a
-//! `backup_manifest`, against which a restore verifies each file.
+//! A base backup by `pg_basebackup`, for a server whose files cannot be read here: one tar, with the WAL at its end.
+//! The program streams only a cluster without further tablespaces. From version 13 on the tar has a `backup_manifest`,
+//! against which a restore verifies each file.
 
 use std::io::{self, Read, Write as _};
 use std::path::Path;
@@ -83,7 +83,7 @@ impl Saving<'_> {
     }
 }
 
-/// Gives `tar` to `put`, and returns the archiver's key if that has come by.
+/// Streams `tar` to `put`, and returns the archiver's key if the tar contains it.
 fn passing_key(
     tar: &mut dyn Read,
     put: impl FnOnce(&mut dyn Read) -> io::Result<()>,

@@ -10,7 +10,7 @@ use crate::restore::{Restore, Stages};
 
 impl Restore<'_> {
     /// The commands that restore users and grants. A copy under another name gets none of its original's, and the
-    /// rights on a database that is not restored stay as they are.
+    /// privileges on a database that is not restored stay as they are.
     pub(super) fn mysql_users(&self, file: &AttachedFile, stages: &[Stages]) -> Option<Vec<CommandLine>> {
         let scopes: Vec<Scope> = stages.iter().map(|stage| self.scope(stage)).collect();
         if scopes.iter().any(Scope::is_renamed) {

@@ -3,8 +3,8 @@
 //! The counts in the manifest come first, because they are quick and show what a dump lacks altogether. The
 //! loaded data are printed by `psql` and not by `pg_dump`, which refuses servers newer than itself.
 //!
-//! A large database is first read over several connections, and held against the backup's own checksums. Only if that
-//! finds a difference does the rest run, which names it.
+//! A large database is first read over several connections, and compared with the backup's own checksums. The remaining
+//! commands run only if that finds a difference, to identify it.
 
 use engine::repo::snapshot::attachment::AttachedFile;
 use machine::action::contents::Format;

@@ -13,8 +13,9 @@ use crate::restore::Restore;
 const ROLES: &str = include_str!("roles.sh");
 const NEEDED_ROLES: &str = include_str!("globals/needed_roles.sh");
 
-/// Runs the roles file on standard input. Fails and prints the warnings if existing roles differ. The file
-/// is stored, and its warnings have nothing but `$1` to be known by. It compares by trying, which only a superuser can.
+/// Runs the roles file on standard input. Fails and prints the warnings if existing roles differ. The file is already
+/// in snapshots, so its warnings can only be recognised by the text `$1`. It compares by applying the changes and
+/// rolling back, which needs a superuser.
 const KEPT_ROLES: &str = script!("globals/kept_roles.sh");
 
 /// Creates missing tablespace directories, owned by `$1`, where permitted. Errors are ignored, because the
@@ -73,7 +74,7 @@ impl Restore<'_> {
         roles.into_iter().chain(spaces).collect()
     }
 
-    /// Fails if existing roles differ from the dump. A rehearsal's server has no roles of its own.
+    /// Fails if existing roles differ from the dump. A drill's server has no roles of its own.
     pub(super) fn postgres_kept(&self) -> Option<Action> {
         let file =
             self.files("globals").next().filter(|_| !self.target.is_rehearsal() && !self.is_selection())?;

@@ -125,7 +125,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         job.map_or(Ok(()), |job| self.hand_out(job, stat.size))
     }
 
-    /// Lets paused writers go on once no file is read in place, and then has the copies read.
+    /// Resumes paused writers once all in-place reads have finished, and then queues the copies for reading.
     pub(super) fn end_pause(&mut self) -> Result<(), BackupError> {
         while self.copies.as_ref().is_some_and(Copies::is_reading_in_place) {
             self.send_batch()?;
@@ -162,7 +162,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         self.context.walk.disk(&join(&self.nodes[&frame.node].path, &listed.name), listed.stat.kind)
     }
 
-    /// Has the device at `path` read for the source `listed`, whatever the previous backup says of it.
+    /// Queues a read of the device at `path` for the source `listed`, regardless of the previous backup.
     pub(super) fn disk(
         &mut self,
         frame: &Frame<'c>,
@@ -296,7 +296,7 @@ impl<'c> Assembler<'_, '_, 'c> {
                     self.resolve_file(other.slot, entry, texture)?;
                 }
             }
-            // If it is met more often, through a bind mount for example, it is read again.
+            // If it is seen more often than its link count, through a bind mount for example, it is read again.
             if unmet > 0 {
                 self.files.links.insert(link, Linked::Read(Box::new(read), unmet));
             }

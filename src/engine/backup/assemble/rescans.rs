@@ -1,4 +1,4 @@
-//! Rescans ("looks") that find files renamed or moved during the backup.
+//! Rescans that find files renamed or moved during the backup.
 //!
 //! The walk misses a file that is renamed between being listed and being read, or moved into a directory that
 //! was already listed. This happens to mail marked as read, rotated logs and whole directories. Every such
@@ -6,8 +6,8 @@
 //! again, and anything missing is added. If entries keep vanishing, the directory is listed a few more times;
 //! if it never settles, its tree is marked incomplete and the snapshot is partial.
 //!
-//! The trees of the directory and its ancestors are already stored by then, so they are rebuilt from the
-//! lines in the catalogue.
+//! The trees of the directory and its ancestors are already stored by then, so they are rebuilt from the lines in the
+//! files cache.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
@@ -113,7 +113,8 @@ impl<'c> Assembler<'_, '_, 'c> {
 
     /// Adds whatever was renamed or moved since its directory was listed.
     pub(super) fn look_again(&mut self) -> Result<(), BackupError> {
-        // Paused writers have renamed nothing, and what they have done since is not of the same instant.
+        // No rescan after a pause: the paused writers renamed nothing, and later changes are not part of that point in
+        // time.
         let visited = std::mem::take(&mut self.looks.visited).into_iter().filter(|_| self.copies.is_none());
         let (mut changed, steady): (Vec<_>, Vec<_>) = visited.partition(Visited::may_have_changed);
         self.looks.gone = changed.iter().filter(|dir| !dir.is_there()).map(|dir| dir.ino).collect();

@@ -1,7 +1,7 @@
 //! The directory below `/.lifeboat` into which one contributor puts its files.
 //!
-//! A stream is stored before its call returns. Live files are many and often small, so the next is read while
-//! the workers still have the last.
+//! A stream is stored before its call returns. Live files are many and often small, so the next is read while the
+//! workers process the previous one.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io::{self, Read};
@@ -30,7 +30,7 @@ pub struct Folder {
     pub stat: Option<Box<Stat>>,
 }
 
-/// A live file that the workers have.
+/// A live file that the workers are processing.
 struct Pending {
     path: Vec<u8>,
     /// `None` if the next backup must read it again.

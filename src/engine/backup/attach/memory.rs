@@ -1,8 +1,8 @@
-//! What the last backup has read of an attachment's live files, so that unchanged ones are not read again.
+//! Caches the chunk ids of an attachment's live files, so that unchanged ones are not read again.
 //!
-//! A record is a hash of a file's path and metadata, and all its chunk ids. The caller looks each id up in the
-//! index, so a record needs no other proof, and still serves after a prune. It is only a cache: whatever cannot be
-//! read or written costs a reading.
+//! A record is a hash of a file's path and metadata, and all its chunk ids. The caller looks each id up in the index,
+//! so a record needs no other proof, and stays usable after a prune. If the cache cannot be read or written, the files
+//! are just read again.
 
 use std::collections::HashMap;
 use std::fs::{self, File};
@@ -17,7 +17,7 @@ use crate::sys::stat::Stat;
 const ID_BYTES: usize = size_of::<ChunkId>();
 const CHECKSUM_BYTES: usize = 8;
 
-/// Tells one state of one file from any other.
+/// Identifies one version of one file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Mark([u8; 16]);
 
@@ -46,11 +46,11 @@ pub struct Memory {
 }
 
 impl Memory {
-    /// With `is_ignored`, nothing is recalled, but this backup is remembered.
+    /// With `is_ignored`, old records are not used, but new ones are written.
     pub fn open(path: PathBuf, is_ignored: bool) -> Self {
         let old = open_own(&path).ok().filter(|_| !is_ignored);
         let mut places = HashMap::new();
-        // The records before a damaged one still serve.
+        // The records before a damaged one are still usable.
         let _ = old.as_ref().map(|file| index(file, &mut places));
         let _ = path.parent().map(create_private_dir);
         let new = File::options().write(true).create(true).truncate(true).mode(0o600).open(draft(&path));
@@ -71,7 +71,7 @@ impl Memory {
         self.new.take_if(|file| parts.iter().any(|part| file.write_all(part).is_err()));
     }
 
-    /// Puts what was remembered in the place of the last backup's records.
+    /// Replaces the previous backup's records with the new ones.
     pub fn finish(mut self) {
         if self.new.take().is_some_and(|mut file| file.flush().is_ok()) {
             let _ = fs::rename(draft(&self.path), &self.path);

@@ -52,7 +52,7 @@ fn target_of(entry: &Entry) -> Option<&str> {
 }
 
 pub(super) struct Zip<'a> {
-    /// Dropped before `writer`, which would then complete an archive that was broken off.
+    /// Dropped before `writer`, which would then complete an archive that was aborted.
     _closer: Closer<'a>,
     writer: ZipWriter<StreamWriter<Gate<'a>>>,
     /// Directories that have another path in the archive.

@@ -1,4 +1,4 @@
-//! Reports the census of the snapshots: unreadable records, losses, and forks in the hosts' chains.
+//! Reports on snapshot status: unreadable records, losses, and forks in the hosts' chains.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -16,7 +16,7 @@ use crate::repo::validity::visible::describe_revoked;
 use crate::store::kind::ObjectKind;
 use crate::text::format;
 
-/// Reads every snapshot and reports what the census finds; returns the visible snapshots, oldest first.
+/// Reads every snapshot and reports problems with its status; returns the visible snapshots, oldest first.
 pub fn check_snapshots(
     context: &Context<'_>,
     published: &Published,

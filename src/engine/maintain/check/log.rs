@@ -1,4 +1,4 @@
-//! Checks the archived log of databases: its gaps within the window of recovery and, on request, its contents.
+//! Checks the archived WAL: gaps within the recovery window and, on request, its contents.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -83,7 +83,7 @@ fn check_chain(context: &Context<'_>, log: &Log, gaps: Vec<(Gap, bool)>, finding
     }
     for (gap, is_passed) in gaps.into_iter().filter(|(gap, _)| gap.flaw != Flaw::Unsound) {
         let what = match (gap.flaw, gap.numbers.clone().count()) {
-            // An accepted loss is known by these words.
+            // Keep this text stable: accepted losses are matched against it.
             (Flaw::Missing, count) => {
                 format!("the WAL lacks {count} of its segments from here on; no recovery passes them")
             }
@@ -99,8 +99,8 @@ fn check_chain(context: &Context<'_>, log: &Log, gaps: Vec<(Gap, bool)>, finding
     }
 }
 
-/// With `max_age`, only the files that are new since this machine last found them all sound are read: the log
-/// expires before a second reading would be due.
+/// With `max_age`, reads only files added since this machine last found them all intact: WAL expires before a second
+/// read would be due.
 fn read_files(
     context: &Context<'_>,
     options: &CheckOptions,
@@ -133,14 +133,14 @@ fn read_files(
     }
     let newest = log.files.iter().filter_map(|(_, meta)| meta.modified).max();
     if let Some(newest) = newest.filter(|_| is_sound && options.read_data == ReadData::All) {
-        // Without the mark, the next check reads them again.
+        // Without the marker file, the next check reads them again.
         let _ = create_private_dir(&repository.cache_dir())
             .and_then(|()| atomic_write(&mark, newest.seconds.to_string().as_bytes()));
     }
     Ok(unsound)
 }
 
-/// The object and what is wrong with it, if `error` is of damage.
+/// Returns the object's key and a description if `error` indicates damage.
 fn unread(error: WalError, findings: &mut Findings) -> Result<Option<(String, String)>, CheckError> {
     match error {
         WalError::Damaged { key, what } => return Ok(Some((key, what))),

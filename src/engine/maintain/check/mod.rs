@@ -75,16 +75,16 @@ pub struct CheckOptions {
     pub reads_evidence: bool,
     /// With [`ReadData::Damaged`]: also read the packs whose header or directory is damaged.
     pub opens_packs: bool,
-    /// Replace no bad copies of packs beforehand.
+    /// Do not replace bad copies of packs before checking.
     pub is_dry_run: bool,
     /// Read the copies on all replicas that are disks, and not only one.
     pub reads_all_disks: bool,
-    /// What readers on this machine have had to mend. These objects are looked at in any case.
+    /// Objects that readers on this machine have had to reconstruct. They are always checked.
     pub wear: Wear,
 }
 
 impl CheckOptions {
-    /// True if this run alone was asked to read what it selects. With a time limit or an age, later runs continue it.
+    /// True if this run must read every selected pack. With a time limit or `max_age`, later runs may read the rest.
     fn requires_all_selected(&self) -> bool {
         !matches!(self.read_data, ReadData::None | ReadData::Damaged)
             && self.max_age.is_none()
@@ -120,7 +120,7 @@ pub fn check(context: &Context<'_>, options: &CheckOptions) -> Result<CheckRepor
         loaded.map_err(|error| CheckError::Reload(Box::new(error)))
     };
     if let Err(error) = context.repository.repository().keyring().need_newest() {
-        // To this key, all that was sealed since the last rotation would look damaged.
+        // To this key, everything encrypted since the last rotation would look damaged.
         let mut findings = Findings::default();
         objects::check_objects(context, &mut findings)?;
         findings.not_checked("the index, snapshots and packs", error.to_string());
@@ -139,7 +139,7 @@ pub fn check(context: &Context<'_>, options: &CheckOptions) -> Result<CheckRepor
     }
 }
 
-/// Makes one pass. Returns `None` if a listed pack has vanished, or a finding may be the work of others: a
+/// Makes one pass. Returns `None` if a listed pack has vanished, or a finding may be due to a concurrent writer: a
 /// concurrent prune may have moved chunks to packs that only a newer index lists.
 fn check_once(
     context: &Context<'_>,
@@ -247,7 +247,7 @@ fn known_readings(context: &Context<'_>, findings: &mut Findings) -> VerifiedPac
 }
 
 #[cfg(test)]
-// Modules on the same floor may not import each other, even in tests, so this file is included twice.
+// Modules in the same layer may not import each other, even in tests, so this file is included twice.
 #[allow(clippy::duplicate_mod)]
 #[path = "../../browse/fixture.rs"]
 pub(super) mod fixture;

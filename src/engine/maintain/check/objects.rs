@@ -49,7 +49,7 @@ pub struct Listing {
     pub contents: [u8; 32],
     /// The state of garbage collection.
     pub standing: Standing,
-    /// True if that state is lost, so that nobody can tell which snapshots count.
+    /// True if that state is lost, so it is unknown which snapshots are valid.
     pub is_epoch_lost: bool,
 }
 
@@ -221,8 +221,8 @@ fn check_epoch(context: &Context<'_>, listing: &mut Listing, findings: &mut Find
     }
 }
 
-/// Compares the packs in the index with those in the store. A pack that its side file gives back counts as
-/// stored from here on.
+/// Compares the packs in the index with those in the store. A pack that can be reconstructed from its sidecar is
+/// treated as stored from here on.
 pub fn check_packs(
     context: &Context<'_>,
     listing: &mut Listing,
@@ -261,7 +261,7 @@ pub fn check_packs(
     Ok(())
 }
 
-/// What is wrong with a pack that is listed with this `size`. What is no regular file is listed as empty.
+/// Describes a pack that is listed with the wrong `size`. Anything but a regular file is listed as empty.
 fn wrong_size(context: &Context<'_>, pack: &PackRow, size: u64) -> String {
     let stat = || context.repository.repository().client().stat(&Key::new(pack_key(&pack.name))?);
     match (size == 0).then(stat) {

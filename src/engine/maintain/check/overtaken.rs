@@ -1,7 +1,7 @@
-//! Tells damage from the work of backups and prunes that run beside a check.
+//! Distinguishes damage from the effects of concurrent backups and prunes.
 //!
-//! A pass reads the listing, the index, the records and the trees one after the other. If others change the
-//! repository meanwhile, these do not fit together. Real damage is found again by the next pass.
+//! A pass reads the listing, the index, the records and the trees one after the other. If others change the repository
+//! meanwhile, these are inconsistent. Real damage is found again by the next pass.
 
 use std::collections::BTreeSet;
 
@@ -12,14 +12,14 @@ use crate::store::kind::ObjectKind;
 
 const REPEATS_MAX: u32 = 5;
 
-/// A digest of which packs and segments there are.
+/// An order-independent digest of the names of all packs and segments.
 pub fn contents_of(listed: &[ObjectMeta]) -> [u8; 32] {
     let data = listed.iter().filter(|meta| matches!(meta.key.kind(), ObjectKind::Pack | ObjectKind::Segment));
     data.map(|meta| blake3::hash(meta.key.as_str().as_bytes()))
         .fold([0; 32], |sum, hash| std::array::from_fn(|at| sum[at] ^ hash.as_bytes()[at]))
 }
 
-/// The objects that earlier passes have suspected.
+/// Tracks the objects that looked damaged in earlier passes.
 #[derive(Default)]
 pub struct Suspects {
     seen: BTreeSet<String>,
@@ -27,7 +27,7 @@ pub struct Suspects {
 }
 
 impl Suspects {
-    /// True if one of `found` is new, and the repository no longer has these `contents`.
+    /// True if one of `found` is new, and the repository's listing digest is no longer `contents`.
     pub fn need_another_pass(
         &mut self,
         context: &Context<'_>,

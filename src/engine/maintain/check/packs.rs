@@ -57,7 +57,7 @@ enum Fault {
     Chunk(ChunkId),
     /// The index disagrees with the pack.
     Index(Difference),
-    /// Its side file does not match what was read. `sides` finds out why.
+    /// The pack does not match its sidecar. The sidecar check finds out why.
     Side,
 }
 
@@ -187,7 +187,7 @@ pub fn read_packs(
     Ok(sound)
 }
 
-/// Numbers of packs in one reading.
+/// Pack counts for one pass.
 struct Tally {
     selected: usize,
     /// Those that this key can open, and that are not in cold storage.
@@ -195,7 +195,7 @@ struct Tally {
     intact: usize,
 }
 
-/// Records the result of a reading. Those that were not readable have records of their own.
+/// Records the overall result of reading packs. Unreadable packs are recorded separately.
 fn note_result(options: &CheckOptions, Tally { selected, readable, intact }: Tally, findings: &mut Findings) {
     let read = findings.counts.packs_read as usize;
     let result = match read.saturating_sub(intact) {
@@ -217,8 +217,8 @@ fn note_result(options: &CheckOptions, Tally { selected, readable, intact }: Tal
     findings.record(CheckRecord::required(PACKS, result));
 }
 
-/// Those of `packs` whose header or directory is damaged, as in one that was replaced. Packs that are in cold
-/// storage, or that this key cannot open, are passed over.
+/// Those of `packs` whose header or directory is damaged, as in one that was replaced. Packs that are in cold storage,
+/// or that this key cannot open, are skipped.
 fn unopened(context: &Context<'_>, packs: &[PackRow]) -> Result<BTreeSet<PackName>, CheckError> {
     let repository = context.repository;
     context.monitor.event(Event::Total { files: packs.len() as u64, bytes: 0 });
@@ -426,7 +426,7 @@ fn read_pack(
     Ok(read)
 }
 
-/// The plaintext of a pack: as it is stored, from another replica, or as its side file gives it back.
+/// The plaintext of a pack: as stored, from another replica, or reconstructed from its sidecar.
 fn open_pack(
     context: &Context<'_>,
     pack: &PackRow,

@@ -1,8 +1,8 @@
 //! Records damaged locations in the store, and determines which chunks are lost.
 //!
-//! A chunk may be in several packs, and is lost only if every copy is damaged. If there is damage, lost
-//! chunks are found in two passes over the index, so that memory use grows with the damage and not with the
-//! repository. What a restore can still salvage from a damaged place is not lost.
+//! A chunk may be in several packs, and is lost only if every copy is damaged. If there is damage, lost chunks are
+//! found in two passes over the index, so that memory use grows with the damage and not with the repository. Chunks
+//! that a restore can still salvage from a damaged location are not lost.
 
 use std::collections::{HashMap, HashSet};
 
@@ -25,11 +25,11 @@ pub struct Damage {
     flawed: HashSet<PackName>,
 }
 
-/// Chunks that are only in damaged places.
+/// Chunks that are stored only in damaged locations.
 #[derive(Debug, Default)]
 pub struct LostChunks {
     lost: HashMap<ChunkId, FindingId>,
-    /// Those that can be read all the same, and match their ids.
+    /// Chunks that are still readable and match their ids.
     salvaged: HashMap<ChunkId, FindingId>,
 }
 
@@ -160,7 +160,7 @@ impl LostChunks {
         self.lost.get(id).copied()
     }
 
-    /// The finding about the place from which `id` has to be salvaged, if it has no better one.
+    /// The finding for the damaged location that `id` must be salvaged from, if there is no intact copy.
     pub fn salvaged(&self, id: &ChunkId) -> Option<FindingId> {
         self.salvaged.get(id).copied()
     }

@@ -19,7 +19,7 @@ use crate::sys::parallel;
 
 /// Number of concurrent reads: on a remote store each record costs a round trip.
 const READERS: usize = 16;
-/// What checks have noted for each other, and the next one finds out again.
+/// Records that checks leave for later checks. The next check can recreate them.
 const NOTES_PREFIX: &str = "checks/";
 
 /// Reads and verifies all runbooks and, if `reads_evidence`, every other record.
@@ -73,7 +73,7 @@ pub fn check_records(
     if reads_evidence { check_host_notes(context, findings) } else { Ok(()) }
 }
 
-/// Warns of notes about hosts that are not valid. No data depends on them.
+/// Warns about invalid host notes. No data depends on them.
 fn check_host_notes(context: &Context<'_>, findings: &mut Findings) -> Result<(), CheckError> {
     let repository = context.repository.repository();
     let keys = notes::list(repository.client(), None)?;

@@ -65,9 +65,9 @@ pub struct Finding {
     /// The remedy in words, or what else is worth knowing if there is none.
     pub advice: String,
     pub remedy: Remedy,
-    /// True if parity or a spare gives the object back whole.
+    /// True if the object can be reconstructed from parity or a redundant copy.
     pub is_mendable: bool,
-    /// True if the object is damaged and nothing needs it, so that `repair` sets it aside.
+    /// True if the object is damaged and nothing needs it, so `repair` quarantines it.
     #[serde(skip)]
     pub is_useless: bool,
     /// The damaged parts of the object, if `what` does not identify them. Accepting the finding covers only
@@ -84,7 +84,7 @@ impl Finding {
         (self.advice, self.remedy) = (remedy.advice(None), remedy);
     }
 
-    /// True if the finding rests on an object that is not there.
+    /// True if the finding is caused by a missing object.
     fn is_of_absence(&self) -> bool {
         self.code.ends_with("-missing")
             || ["chain-gap", "chain-head", "segment-chain", "snapshot-segments", "pack-unindexed"]
@@ -135,7 +135,7 @@ pub struct CheckCounts {
     pub packs_read: u64,
     pub pack_bytes_read: u64,
     pub chunks_read: u64,
-    /// Objects without the parity or spare that they should have.
+    /// Objects without the parity or redundant copy that they should have.
     pub unprotected_objects: u64,
 }
 
@@ -146,7 +146,7 @@ pub struct CheckReport {
     pub findings: Vec<Finding>,
     /// Number of damage findings, including unlisted ones.
     pub damage_count: u64,
-    /// Of these, the ones that parity or a spare can mend.
+    /// Of these, the ones that are repairable from parity or a redundant copy.
     pub mendable_count: u64,
     pub warning_count: u64,
     /// Remarks that may be of interest, although nothing is wrong.
@@ -156,7 +156,7 @@ pub struct CheckReport {
     /// True if no snapshot was checked because the key's role cannot read snapshots.
     #[serde(skip)]
     pub lacks_key: bool,
-    /// Why the store did not hand out some snapshot, if it did not.
+    /// The kind of error, if the store refused to return some snapshot.
     #[serde(skip)]
     pub withheld: Option<ErrorKind>,
     pub counts: CheckCounts,
@@ -171,7 +171,7 @@ pub struct CheckReport {
     /// The known damage, to be recorded for later checks and backups.
     #[serde(skip)]
     pub known: KnownDamage,
-    /// Pairs of a lost snapshot's key and its successor's. The gap before that one is the same loss.
+    /// Pairs of a lost snapshot's key and its successor's. The chain gap before the successor is the same loss.
     #[serde(skip)]
     pub successors: Vec<(String, String)>,
     #[serde(flatten)]
@@ -312,9 +312,9 @@ pub struct Findings {
     pub successors: Vec<(String, String)>,
     /// Snapshots that any finding affects.
     affected: BTreeSet<SnapshotId>,
-    /// Findings about places that hold the only readable copy of a needed chunk.
+    /// Findings about locations that hold the only readable copy of a needed chunk.
     salvaged: HashSet<FindingId>,
-    /// Packs and files of a log that are still to be compared with their side files.
+    /// Packs and WAL files that are still to be compared with their sidecars.
     pub to_compare: HashSet<Key>,
     /// Whether the key's role cannot read snapshots.
     pub lacks_key: bool,
@@ -457,7 +457,7 @@ impl Findings {
         }
     }
 
-    /// Records that a snapshot needs a chunk that can only be salvaged from the place of `finding`.
+    /// Records that a snapshot needs a chunk that can only be salvaged from the location of `finding`.
     pub fn needs_salvage(&mut self, finding: FindingId) {
         self.salvaged.insert(finding);
     }
@@ -537,8 +537,8 @@ impl Findings {
         }
     }
 
-    /// Allows for `replica`, which is away: it may have what the others lack, so nothing is given up before
-    /// it is back. If `is_unsure`, too few replicas have answered to call anything missing.
+    /// Adjusts the findings while `replica` is unreachable: it may have what the others lack, so no remedy discards
+    /// anything until it is back. If `is_unsure`, too few replicas have answered to call anything missing.
     pub fn await_replica(&mut self, replica: &str, is_unsure: bool) {
         for finding in self.list.iter_mut().filter(|finding| finding.severity == Severity::Damage) {
             let is_unproven = is_unsure && finding.is_of_absence();

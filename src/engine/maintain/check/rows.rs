@@ -77,7 +77,7 @@ pub fn compare(
             };
         }
     });
-    // A chunk listed at the wrong position is not invented: the pack does contain it.
+    // A chunk listed at the wrong position is not spurious: the pack does contain it.
     for (id, ..) in &held {
         wrong.remove(id);
     }

@@ -104,7 +104,7 @@ pub(super) fn select<T>(
     objects
 }
 
-/// Whether `part` has the object `name`, judged without the others. A percentage is then a probability.
+/// Whether `part` selects the object `name`, regardless of other objects. A percentage is then a probability.
 pub(super) fn is_selected(part: ReadData, name: &PackName) -> bool {
     match part {
         ReadData::None => false,

@@ -1,6 +1,6 @@
-//! Reports the damage that side files can mend, and the side files that are damaged or missing.
+//! Reports damage that is repairable from sidecars, and sidecars that are damaged or missing.
 //!
-//! The other parts of a check read through the mending, so they report only what is lost.
+//! The other stages of a check reconstruct objects transparently, so they report only unrecoverable damage.
 
 use std::collections::{BTreeSet, HashSet};
 use std::time::Instant;
@@ -19,8 +19,8 @@ use crate::store::key::Key;
 use crate::store::side;
 use crate::sys::parallel;
 
-/// Run it last. Returns the objects that have needed mending, with what this check has found out.
-/// `used` has the packs that snapshots need, if that is known.
+/// Must run last. Returns the history of repaired objects, updated with this check's results. `used` has the packs that
+/// snapshots need, if that is known.
 pub fn check_sides(
     context: &Context<'_>,
     options: &CheckOptions,
@@ -40,8 +40,8 @@ pub fn check_sides(
     for (key, sizes) in &listing.sides {
         let is_unused = pack_name(key.as_str()).zip(used).is_some_and(|(name, used)| !used.contains(&name));
         if is_unused && sizes.object.is_none() {
-            // A prune that overtakes a backup deletes its packs, and the backup then adds their side files.
-            // This is an ordinary missing pack, which `Findings::settle` makes a warning.
+            // A concurrent prune can delete a backup's packs before the backup adds their sidecars. This is an ordinary
+            // missing pack, which `Findings::settle` makes a warning.
             if suspects.contains(key) && !findings.mentions(key.as_str()) {
                 findings.damage("pack-missing", key.as_str(), "it is not in the store", Remedy::Repair);
             }
@@ -81,7 +81,8 @@ pub fn check_sides(
     Ok(wear)
 }
 
-/// Whether the small object `key` is among those that `options` ask to read. Packs and logs choose their own.
+/// Whether the small object `key` is among those that `options` ask to read. Packs and WAL files are selected
+/// separately.
 fn is_read(options: &CheckOptions, key: &Key) -> bool {
     let hash = blake3::hash(key.as_str().as_bytes());
     !key.kind().traits().is_bulk

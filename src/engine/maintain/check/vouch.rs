@@ -1,8 +1,8 @@
 //! Republishes packs that were read completely and found intact.
 //!
-//! A host relies on packs published by its own key, its group or a restorer. So when a restorer has verified
-//! packs from other keys, it vouches for them, and all hosts can then deduplicate against them. If every key
-//! already relies on all others, nothing is published.
+//! A host relies on packs published by its own key, its group or a restorer. So when a restorer has verified packs from
+//! other keys, it attests to them by publishing them under its own key, and all hosts can then deduplicate against
+//! them. If every key already relies on all others, nothing is published.
 
 use std::collections::HashSet;
 use std::sync::{Mutex, PoisonError};
@@ -18,7 +18,7 @@ use crate::maintain::check::report::Findings;
 use crate::pack::directory::Directory;
 use crate::text::format;
 
-/// The packs that a check vouches for.
+/// Collects and publishes the packs that a check has verified.
 #[derive(Debug)]
 pub struct VerifiedList {
     /// Packs that some hosts do not rely on yet.
@@ -43,7 +43,7 @@ impl VerifiedList {
         Self { wanted, signed: Mutex::default() }
     }
 
-    /// Vouches for a pack whose chunks have all been verified against their ids.
+    /// Adds a pack whose chunks have all been verified against their ids.
     pub fn add(&self, context: &Context<'_>, pack: &PackRow, directory: &Directory) {
         if !self.wanted.contains(&pack.name) {
             return;

@@ -163,7 +163,7 @@ impl<'a> Worker<'a> {
                 chunks.iter().map(|(id, place)| (*id, place.len)).collect(),
             );
         }
-        // What is left of a family stays together.
+        // Keep the remaining versions of the same data in one block.
         let is_plain = self.grouping == Grouping::Plain;
         let max_bytes = if is_plain { limits::BLOCK_TARGET_BYTES } else { limits::BLOCK_TARGET_MAX_BYTES };
         for (id, place) in chunks {

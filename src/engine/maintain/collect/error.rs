@@ -72,7 +72,7 @@ pub enum CollectError {
     Damaged { id: SnapshotId, path: String, source: Box<ReadError> },
     #[error("nothing is collected while {path} of snapshot {id} cannot be read")]
     Unread { id: SnapshotId, path: String, source: Box<ReadError> },
-    /// A replica that is away may have what seems to be lost.
+    /// An unreachable replica may have what seems to be lost.
     #[error(
         "nothing is collected while replica {away} is out of reach: it may have what the others lack; run \
          this again when it is back, or take it out of the configuration if it is lost for good"
@@ -118,12 +118,12 @@ impl From<SnapshotError> for CollectError {
 }
 
 impl CollectError {
-    /// True if something is missing that may be there a moment later, or in a replica that is away.
+    /// True if something is missing that may be there a moment later, or on an unreachable replica.
     pub fn is_gap(&self) -> bool {
         self.kind() == ErrorKind::Damage || self.lacks_replicas()
     }
 
-    /// What leads out of this refusal.
+    /// The action that resolves this error.
     pub fn remedy(&self) -> Remedy {
         match self {
             CollectError::Thin { .. } => Remedy::Sync { replica: None },
@@ -147,7 +147,7 @@ impl CollectError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             CollectError::Cramped { .. } => ErrorKind::Failed,
-            // Collecting can wait until they are back.
+            // Collecting can wait until the replicas are back.
             _ if self.lacks_replicas() => ErrorKind::NotNow,
             CollectError::Key(error) => error.kind(),
             CollectError::Store(error) => error.kind(),

@@ -1,4 +1,4 @@
-//! The preconditions of each step of a collection, and the snapshots that the step goes by.
+//! The preconditions of each step of a collection, and the snapshots that the step is based on.
 
 use std::collections::HashSet;
 
@@ -16,12 +16,12 @@ use crate::repo::snapshot::{Listed, parse_key};
 pub(super) struct Live {
     pub census: Census,
     pub clearance: Clearance,
-    /// A collection keeps only what is shown: it gives up the snapshots that `undelete` could bring back.
+    /// A collection keeps only visible snapshots: it discards the snapshots that `undelete` could bring back.
     pub kept: Kept,
 }
 
 impl Live {
-    /// Takes a census, reusing the records of an `earlier` listing. Fails unless it clears deletions.
+    /// Reads the status of all snapshots, reusing the records of an `earlier` listing. Fails unless deleting is safe.
     pub fn take(
         repository: &Repository,
         options: &CollectOptions,
@@ -36,7 +36,8 @@ impl Live {
             Ok(clearance) => clearance,
             Err(refusal) => return Err(refused(refusal, census)),
         };
-        // A store that has lost one record may have lost another with its spare, and left no trace of it.
+        // A store that has lost one record may have lost another along with its redundant copy, and left no trace of
+        // it.
         let (watch, is_shown) =
             (repository.client().watch(), |id| census.snapshots(Standing::There).any(|one| one.id == id));
         let mut spared = watch.mended().into_iter().filter(|key| watch.is_lost(key) && !options.only_deletes);

@@ -1,4 +1,4 @@
-//! Deletes the archived log of databases that no window of recovery needs any more.
+//! Deletes archived WAL that is outside every recovery window.
 //!
 //! No epoch is needed: a backup that is running starts at the end of the log, never in its expired part.
 
@@ -11,7 +11,7 @@ use crate::repo::open::Repository;
 use crate::repo::wal::log::Log;
 use crate::store::ObjectMeta;
 
-/// Deletes what has expired, and returns it. Nothing is deleted without the census's clearance.
+/// Deletes what has expired, and returns it. Nothing is deleted unless the snapshot statuses permit deletion.
 pub fn expire(
     repository: &Repository,
     is_dry_run: bool,

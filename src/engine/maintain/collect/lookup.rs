@@ -1,8 +1,8 @@
-//! Renews what spares readers the whole index and all records: the lookup table, and the note of the newest
-//! snapshots.
+//! Refreshes the lookup table and the note of the newest snapshots, which save readers from loading the whole index and
+//! all snapshot records.
 //!
-//! The table is written whole whenever the segments have changed. It takes 8 bytes a chunk, and so a damaged one
-//! heals without anybody reading it.
+//! The table is rewritten in full whenever the segments have changed. That costs 8 bytes per chunk, and replaces a
+//! damaged table without having to read it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -20,7 +20,7 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 
-/// Readers do without both, so a failure, as with the bucket policy of an earlier release, is only a warning.
+/// Both are optional for readers, so a failure, as with the bucket policy of an earlier release, is only a warning.
 pub(super) fn renew(repository: &Repository, live: Live) {
     if let Err(error) = try_renew(repository, live) {
         repository.listener().warn(&format!(
@@ -65,7 +65,7 @@ fn try_renew(repository: &Repository, live: Live) -> Result<(), Box<dyn Error>> 
     Ok(clearance.delete(client, &spent)?)
 }
 
-/// `None` unless the whole ledger has been read: a record that came back would be passed over.
+/// `None` unless the whole ledger has been read: otherwise a record that reappears later would be ignored.
 fn newest_by_host(census: &Census) -> Option<BTreeMap<String, BTreeSet<SnapshotId>>> {
     let (ledger, mut hosts) = (&census.visibility().ledger, BTreeMap::<&str, Vec<_>>::new());
     for (entry, _) in census.stored().filter(|(entry, _)| ledger.contains(&entry.id)) {

@@ -53,7 +53,7 @@ pub(super) enum Use {
     History,
 }
 
-/// On which packs everybody may rely.
+/// Decides which packs every host may rely on.
 #[derive(Debug, Default)]
 struct Trust {
     doubted: HashSet<PackName>,
@@ -61,7 +61,7 @@ struct Trust {
 }
 
 impl Trust {
-    /// True if the chunk needs no second place, because every backup may rely on this one.
+    /// True if the chunk needs no second copy, because every backup may rely on this one.
     fn is_enough(&self, place: &Place) -> bool {
         let is_everybodys =
             |publisher: &Publisher| publisher.circle == Circle::ALL && !self.revoked.contains(&publisher.key);
@@ -70,8 +70,7 @@ impl Trust {
 }
 
 impl Marked {
-    /// Whether one of the packs `stored` that are needed has the chunk, and everybody may rely on it; packs
-    /// that are `going` do not count.
+    /// Whether a needed pack in `stored` that every host may rely on has the chunk. Packs in `going` are ignored.
     pub fn is_elsewhere(
         &self,
         id: &ChunkId,
@@ -161,7 +160,7 @@ impl Marked {
         Ok(found.iter().filter(|place| self.seen.is_set(place.row)).map(|place| place.location).collect())
     }
 
-    /// Calls `see` for every place of every needed chunk.
+    /// Calls `visit` for every location of every needed chunk.
     pub fn for_each_needed(&self, see: &mut dyn FnMut(&ChunkId, &Location)) -> Result<(), CollectError> {
         let seen = self.places.for_each(&mut |row, id, location| {
             if self.seen.is_set(row) {
@@ -176,7 +175,7 @@ impl Marked {
         self.seen.is_set(row).then_some(if is_current { Use::Current } else { Use::History })
     }
 
-    /// Who needs the chunk `id`, if the index has it at `location`.
+    /// Which snapshots need the chunk `id`, if the index has it at `location`.
     pub(super) fn use_of(&self, id: &ChunkId, location: &Location) -> Result<Option<Use>, CollectError> {
         let mut found = Vec::new();
         self.places.find(id, &mut found).map_err(|Broken| CollectError::Cache)?;
@@ -186,7 +185,7 @@ impl Marked {
             .and_then(|place| self.use_of_row(place.row)))
     }
 
-    /// Calls `see` for every place of every needed chunk.
+    /// Calls `visit` for every location of every needed chunk.
     pub(super) fn for_each_use(&self, see: &mut dyn FnMut(&Location, Use)) -> Result<(), CollectError> {
         let seen = self.places.for_each(&mut |row, _, place| {
             self.use_of_row(row).into_iter().for_each(|used| see(place, used))
@@ -194,8 +193,8 @@ impl Marked {
         seen.map_err(|Broken| CollectError::Cache)
     }
 
-    /// Corrects the bytes in use of regrouped packs. The versions in a block share most of their bytes, so the
-    /// first that go free little: half of them an eighth of the block, nine of ten about three quarters.
+    /// Corrects the bytes in use of regrouped packs. The versions in a block share most of their bytes, so dropping a
+    /// few frees little: dropping half frees an eighth of the block, and dropping nine of ten about three quarters.
     fn reckon_families(&mut self) -> Result<(), CollectError> {
         let is_grouped = |pack: &PackName| Grouping::of(pack) != Grouping::Plain;
         if !self.needed.keys().any(is_grouped) {
@@ -252,7 +251,7 @@ fn damage_in(
 /// The inputs of a marking, other than the snapshots and the index.
 #[derive(Debug)]
 pub struct Choice<'a> {
-    /// These are not chosen if there is another place.
+    /// These are not chosen if there is another copy.
     pub condemned: &'a HashSet<PackName>,
     /// These count as deleted.
     pub doomed: &'a HashSet<PackName>,
@@ -260,7 +259,7 @@ pub struct Choice<'a> {
     pub revoked: HashSet<[u8; 32]>,
     /// An earlier marking of the same snapshots, which saves reading their trees again.
     pub earlier: Option<&'a Marked>,
-    /// The snapshots whose chunks are told from the rest, for regrouping.
+    /// The snapshots whose chunks are marked separately, for regrouping.
     pub newest: Option<&'a HashSet<SnapshotId>>,
 }
 
@@ -298,7 +297,7 @@ pub fn mark(
 }
 
 impl Walk<'_> {
-    /// Chooses among the places of chunks in several packs. Returns the packs with a copy not chosen.
+    /// Chooses among the copies of chunks that are in several packs. Returns the packs with a copy not chosen.
     fn choose(
         &self,
         trust: &Trust,
@@ -318,7 +317,7 @@ impl Walk<'_> {
         if is_broken || seen.is_err() { Err(CollectError::Cache) } else { Ok(redundant) }
     }
 
-    /// Decides which of a chunk's places are kept, and returns their packs.
+    /// Decides which of a chunk's copies are kept, and returns their packs.
     fn keep(
         found: &mut [Place],
         trust: &Trust,
@@ -341,7 +340,7 @@ impl Walk<'_> {
         }
         let (mut served, mut kept) = (HashSet::new(), HashSet::new());
         for place in found {
-            // One place per publisher is enough for the hosts that rely on it.
+            // One copy per publisher is enough for the hosts that rely on it.
             let is_served = place.publisher.is_some_and(|publisher| !served.insert(publisher));
             if !is_served && kept.insert(place.location.pack) {
                 need(needed, &place.location);

@@ -1,4 +1,4 @@
-//! `lifeboat prune`: collects garbage beside running backups, without locks and without trusting clocks.
+//! `lifeboat prune`: collects garbage concurrently with backups, without locks and without trusting clocks.
 //!
 //! A pack that no snapshot needs is first condemned, then doomed, then deleted; `repo::validity::epoch` explains why.
 //! The newest epoch record says which step comes next, so an interrupted collection is continued by the next
@@ -107,7 +107,7 @@ fn admit(context: Context<'_>, options: CollectOptions) -> Result<(), CollectErr
     Ok(())
 }
 
-/// Takes the steps that the newest epoch record asks for, and clears away what they leave.
+/// Runs the phases that the newest epoch record calls for, then removes obsolete records.
 fn take_steps(context: Context<'_>, options: CollectOptions) -> Result<CollectReport, CollectError> {
     let repository = context.repository.remembering();
     let context = Context { repository: &repository, ..context };
@@ -239,12 +239,12 @@ impl<'a> Run<'a> {
     fn live(&mut self) -> Result<Live, CollectError> {
         let (earlier, now) = (std::mem::take(&mut self.listed), self.context.clock.now());
         let live = Live::take(self.context.repository, &self.options, earlier, now)?;
-        // With a ledger, the census has judged each snapshot that is gone.
+        // With a ledger, every missing snapshot has been accounted for.
         self.knows_snapshots |= !live.census.is_bare() || !live.census.visibility().ledger.is_empty();
         Ok(live)
     }
 
-    /// Like [`Self::live`], but fails unless the snapshots may decide which packs are garbage.
+    /// Like [`Self::live`], but fails unless it is safe to treat unreferenced packs as garbage.
     fn live_to_judge_packs(&mut self) -> Result<Live, CollectError> {
         let (live, repository) = (self.live()?, self.context.repository);
         if !self.knows_snapshots && !repository.client().list(ObjectKind::Pack.prefix())?.is_empty() {
@@ -455,7 +455,7 @@ impl<'a> Run<'a> {
     fn clear_away(&mut self) -> Result<(), CollectError> {
         let (newest, context, patience) = (self.newest()?, self.context, self.options.patience);
         let (client, mut live) = (context.repository.client(), self.live()?);
-        // A second copy of every record, which nothing here reads.
+        // Free this second copy of every record; nothing below reads it.
         live.kept.shown = Vec::new();
         let (decisions, (sessions, epochs)) = client.beside(
             || client.beside(|| sweep::host_notes(&context, &live), || sweep::decisions(&context, &live)).1,

@@ -1,7 +1,7 @@
-//! Deletes the side files whose objects are gone, as releases without side files and killed runs leave them.
+//! Deletes sidecars whose objects are gone. Killed runs leave them, as do releases that predate sidecars.
 //!
-//! A spare may be all that is left of a lost object. So it stays while its snapshot counts, or while the index has
-//! its pack. Side files that show the end of a log to be lost stay too.
+//! A spare copy may be all that is left of a lost object, so it stays while its snapshot is valid or the index has its
+//! pack. Sidecars that prove that the end of the WAL was lost stay too.
 
 use std::collections::HashSet;
 
@@ -48,7 +48,7 @@ fn find(repository: &Repository) -> Result<Vec<Key>, CollectError> {
         HashSet::new()
     };
     let orphans = parallel::try_map(client.at_once(lone.len()), &lone, |key| {
-        // The listing may be short, or older than the object.
+        // The listing may be incomplete, or older than the object.
         let is_orphan = client.stat(key).is_err_and(|error| error.is_not_found())
             && pack_name(key.as_str()).is_none_or(|name| !described.contains(&name))
             && !spares::stands_in(client, keyring, &records, key)?;

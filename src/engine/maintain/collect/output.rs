@@ -27,7 +27,7 @@ const UPLOADS: usize = 2;
 const PACKS_MIN: u64 = 256;
 const PACK_MIN_BYTES: u64 = 4 << 20;
 
-/// What the blocks of one pack have in common.
+/// Only blocks of the same class share a pack.
 type Lane = (ChunkKind, Grouping);
 
 /// Collects blocks from all workers into packs, and uploads them.
@@ -75,7 +75,7 @@ impl<'a> Output<'a> {
         Self { indexed: &survey.indexed, reads_back: false, pack_bytes, unpublished: Mutex::default() }
     }
 
-    /// Like [`Self::new`], but publishes a pack only after it has come back from the store with every chunk right.
+    /// Like [`Self::new`], but publishes a pack only after reading it back from the store and verifying every chunk.
     pub fn reading_back(survey: &'a Survey) -> Self {
         Self { reads_back: true, ..Self::new(survey) }
     }

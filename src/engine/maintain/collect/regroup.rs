@@ -1,11 +1,11 @@
 //! Regrouping: puts the versions of a chunk side by side in one block, where zstd finds what they share.
 //!
-//! A dump in which a few rows change everywhere shares no chunk with the one before. Regrouping needs no deltas
-//! and no new format, and is as safe as repacking: the new packs are read back and published, and only the marking
-//! that follows lets the old ones go. What the newest snapshot of a job needs keeps its order.
+//! A dump in which a few rows change everywhere shares no chunk with the one before. Regrouping needs no deltas and no
+//! new format, and is as safe as repacking: the new packs are read back and published, and the old ones are deleted
+//! only after the next mark phase. Chunks that a job's newest snapshot needs keep their order.
 //!
-//! Each lot of packs passes three tests of rising cost: a sample has versions; a pack has enough of them; some of
-//! the new blocks are smaller. The cache remembers the packs that were looked at in vain.
+//! Each batch of packs must pass three tests of rising cost: a sample contains similar chunks; a pack has enough of
+//! them; trial blocks compress better. The cache remembers the packs that were not worth rewriting.
 
 mod family;
 pub(super) mod lots;
@@ -36,19 +36,19 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::sys::parallel;
 
-/// The cache file with the packs that have been looked at.
+/// The cache file with the packs that have been examined.
 const FILE: &str = "regroup-tried";
-/// A lot is looked at again once one part in this many is new.
+/// A batch is examined again once 1/N of it is new.
 const NEW_PARTS: u64 = 4;
 /// The sample is three neighbours of every sixteen packs.
 const SAMPLE_PACKS: (usize, usize) = (3, 16);
 const TRIAL_BLOCKS: usize = 12;
-/// Packs are rewritten if that saves one part in this many.
+/// Packs are rewritten if that saves 1/N of their size.
 const GAIN_PARTS: u64 = 6;
 
 #[derive(Clone, Copy, Debug)]
 pub struct RegroupLimits {
-    /// What a lot has to save.
+    /// Minimum saving for a batch to be rewritten.
     pub min_gain_bytes: u64,
     /// Most bytes of packs to rewrite in one run.
     pub max_bytes: u64,
@@ -71,7 +71,8 @@ pub(super) struct Regrouped {
     pub has_stored: bool,
 }
 
-/// Regroups what pays, until `is_late`. Deleting does not depend on it, so a failure is only a warning.
+/// Regroups the packs where that saves space, until `is_late`. Deleting does not depend on it, so a failure is only a
+/// warning.
 pub(super) fn regroup(
     context: Context<'_>,
     (survey, marked, snapshots): (&Survey, &Marked, &[Snapshot]),
@@ -116,14 +117,14 @@ pub(super) fn regroup(
     Ok(regrouper.done)
 }
 
-/// A needed chunk of a lot.
+/// A needed chunk in a batch.
 #[derive(Clone, Copy)]
 struct Member {
     chunk: Moved,
     /// `None` if it keeps its order.
     kin: Option<Kin>,
     age: usize,
-    /// A pack outside the lot has it too, as after a run that was killed.
+    /// A pack outside the batch has it too, as after a run that was killed.
     is_spare: bool,
 }
 
@@ -152,14 +153,14 @@ impl Regrouper<'_> {
         }
     }
 
-    /// Reads what is needed of `pack` as a restore would, which notes the damaged blocks.
+    /// Reads the needed chunks of `pack` as a restore would, which records its damaged blocks.
     fn examine(&mut self, pack: PackName) -> Result<(), CollectError> {
         let mut chunks: Vec<Moved> = Vec::new();
         self.marked
             .for_each_needed(&mut |id, place| chunks.extend((place.pack == pack).then_some((*id, *place))))?;
         chunks.sort_unstable_by_key(|(_, place)| (place.block_offset, place.offset));
         for block in chunks.chunk_by(|(_, one), (_, next)| one.block_offset == next.block_offset) {
-            // One failure notes the whole block.
+            // One failed read marks the whole block as damaged.
             let _ = block.iter().try_for_each(|(id, place)| self.survey.indexed.read_at(id, place).map(drop));
         }
         self.done.damaged.push(pack);
@@ -189,7 +190,7 @@ impl Regrouper<'_> {
             let (packs, members) = self.worthy(&lot)?;
             self.rewrite(&packs, members)?;
         }
-        // What a limit has left out may be just what the others lack.
+        // If the size limit excluded packs, they may hold the similar chunks, so try the batch again later.
         if lot.len() == count {
             self.tried
                 .extend(lot.iter().map(|one| one.pack.name).filter(|name| !self.done.emptied.contains(name)));
@@ -222,7 +223,8 @@ impl Regrouper<'_> {
         Ok(false)
     }
 
-    /// Reads `lot`. Returns the packs in which enough has versions elsewhere, and their chunks by families.
+    /// Reads `lot`. Returns the packs with enough chunks that have similar ones elsewhere, and their chunks sorted by
+    /// cluster.
     fn worthy(&self, lot: &[Candidate]) -> Result<(Vec<Candidate>, Vec<Member>), CollectError> {
         let mut members = self.members(lot)?;
         members.sort_by_key(|one| (one.kin, one.age));
@@ -306,7 +308,7 @@ impl Regrouper<'_> {
         Ok(())
     }
 
-    /// About what `blocks` will take in the store.
+    /// Estimates the stored size of `blocks`.
     fn foresee(&self, blocks: &[Planned]) -> Result<u64, CollectError> {
         let trial: Vec<Planned> = blocks.iter().step_by(blocks.len() / TRIAL_BLOCKS + 1).cloned().collect();
         let after = AtomicU64::new(0);
@@ -328,7 +330,7 @@ fn is_same_family(one: &Member, next: &Member) -> bool {
     one.kin.map(|kin| kin.family) == next.kin.map(|kin| kin.family)
 }
 
-/// Dissolves the families that lie in one block already.
+/// Drops the clusters whose chunks are already in one block.
 fn leave_united(members: &mut [Member]) {
     let block = |one: &Member| (one.chunk.1.pack, one.chunk.1.block_offset);
     for family in members.chunk_by_mut(is_same_family) {

@@ -22,8 +22,8 @@ pub struct RepackLimits {
     pub max_bytes: Option<u64>,
 }
 
-/// Chooses the packs to write anew, the most wasteful first, from those that hold anything unneeded: the
-/// others would come out as large as they are.
+/// Chooses the packs to rewrite, the most wasteful first, from those that hold anything unneeded: the others would come
+/// out as large as they are.
 pub fn choose(
     stored: &HashMap<PackName, u64>,
     needed: &HashMap<PackName, u64>,
@@ -62,8 +62,8 @@ pub fn choose(
     chosen
 }
 
-/// Copies the needed chunks of the packs `chosen` to new packs until `is_late`, and publishes them.
-/// Returns their names. No chunk is left to a pack that is `going`.
+/// Copies the needed chunks of the packs `chosen` to new packs until `is_late`, and publishes them. Returns their
+/// names. Copies in the packs `going`, which are about to be deleted, are not relied on.
 pub fn repack(
     survey: &Survey,
     marked: &Marked,
@@ -80,8 +80,8 @@ pub fn repack(
     })?;
     // In storage order, so that each block is fetched once.
     moved.sort_unstable_by_key(|(_, place)| (place.kind, place.pack, place.block_offset, place.offset));
-    // Collectors that raced or were killed may have written packs anew twice. What such packs have in common
-    // must not be written once more, or it stays twice for ever.
+    // Collectors that raced or were killed may have repacked the same packs twice. Their shared chunks must not be
+    // copied again, or they would stay duplicated forever.
     let (mut seen, mut once) = (HashSet::new(), Vec::new());
     for one in moved {
         if seen.insert(one.0) && !marked.is_elsewhere(&one.0, &survey.stored, going)? {

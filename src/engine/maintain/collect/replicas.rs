@@ -1,4 +1,4 @@
-//! What a collection needs of replicas, and which of its errors they explain.
+//! Replica requirements for garbage collection, and diagnosis of the errors that replicas cause.
 
 use crate::maintain::collect::error::CollectError;
 use crate::pack::reader::pack_key;
@@ -9,7 +9,7 @@ use crate::repo::validity::epoch;
 use crate::store::client::Client;
 use crate::store::kind::ObjectKind;
 
-/// Makes every later listing wait for all required replicas, and fails if one is away: a quorum sees every
+/// Makes every later listing wait for all required replicas, and fails if one is unreachable: a quorum sees every
 /// snapshot only while no replica has been replaced.
 pub fn demand_all(client: &Client) -> Result<(), CollectError> {
     let Some(replicas) = client.store().replicas() else { return Ok(()) };
@@ -23,7 +23,7 @@ pub fn demand_all(client: &Client) -> Result<(), CollectError> {
 /// Replaces an `error` about missing data with a more precise one if the replicas are the cause.
 pub fn explain(repository: &Repository, error: CollectError) -> CollectError {
     let thin = if repository.client().away().is_empty() { thin(repository, &error) } else { None };
-    // The search may have been the first to notice that a replica is away.
+    // The search may have been the first to notice that a replica is unreachable.
     match repository.client().away().join(", ") {
         away if away.is_empty() => thin.unwrap_or(error),
         away => CollectError::Away { away },

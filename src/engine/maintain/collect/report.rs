@@ -54,7 +54,7 @@ pub struct CollectReport {
     pub packs_regrouped: u64,
     /// Packs that could not be deleted yet.
     pub packs_left: u64,
-    /// Files of the log of databases that no window of recovery needs, and their size.
+    /// WAL files outside every recovery window, and their size.
     pub log_files_deleted: u64,
     pub log_bytes_freed: u64,
     pub segments_deleted: u64,

@@ -47,7 +47,7 @@ impl Run<'_> {
             .unwrap_or_default())
     }
 
-    /// Records the damaged packs that reading has met, so that backups store their data again.
+    /// Records the damaged packs found while reading, so that backups store their data again.
     fn remember_damage(&self, survey: &Survey) {
         let Context { repository, machine, clock, .. } = self.context;
         let mut packs = survey.indexed.newly_known(Timestamp::default()).unwrap_or_default().packs;
@@ -97,7 +97,7 @@ impl Run<'_> {
             let before = std::mem::take(&mut survey.stored);
             drop(survey);
             (survey, marked) = self.mark(live, &going, &HashSet::new(), Some(&marked))?;
-            // What has failed has not returned the names of its packs.
+            // A failed repack or regroup does not return the names of the packs that it wrote.
             let is_own = |name: &PackName| {
                 self.report.lacked_room || self.fresh.contains(name) || Grouping::of(name) != Grouping::Plain
             };

@@ -33,7 +33,7 @@ struct Tree {
     snapshot: SnapshotId,
 }
 
-/// Where the walk first met a pack of contents.
+/// The file position at which the walk first found a data pack.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Anchor {
     pub path: Vec<u8>,
@@ -148,8 +148,8 @@ impl<'a> Walk<'a> {
         self.work.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Reads all trees. Returns the packs that are the only place of a needed chunk, with the bytes in use.
-    /// With the `newest` snapshots, notes what they need, and where the other chunks belong.
+    /// Reads all trees. Returns the packs that hold the only copy of a needed chunk, with the bytes in use. If `newest`
+    /// is given, also records which chunks those snapshots need, and anchors for the packs of all other chunks.
     pub(super) fn run(
         &mut self,
         snapshots: &[Snapshot],
@@ -394,7 +394,7 @@ impl<'a> Walk<'a> {
         Ok(first.row)
     }
 
-    /// The existing places of a chunk, always in the same order.
+    /// The existing copies of a chunk, always in the same order.
     pub(super) fn find(&self, kind: ChunkKind, id: &ChunkId, found: &mut Vec<Place>) -> Result<(), Broken> {
         self.places.find(id, found)?;
         found.retain(|Place { location, .. }| {

@@ -99,7 +99,7 @@ pub struct PlaceAudit {
 }
 
 /// The locks of runbooks, of evidence that must be kept, and of the records of decisions, collections and hosts.
-/// Hidden files of a log count here too.
+/// Deleted WAL files count here too.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct RecordCover {
     pub objects: u64,
@@ -127,7 +127,7 @@ pub struct Question<'a> {
     pub within: Duration,
     /// Evidence younger than this must be kept.
     pub keep_evidence: Duration,
-    /// What reads the records that were hidden or replaced.
+    /// The repository and its retained snapshots, needed to evaluate records that were deleted or overwritten.
     pub judge: Option<(&'a Repository, &'a Kept)>,
 }
 

@@ -36,7 +36,7 @@ impl ChosenSnapshots {
         });
         let lost = census.open_losses().filter_map(|loss| {
             let (host, id) = match &loss.trace {
-                // Its snapshot is whole, and stays locked.
+                // Its snapshot is intact, and stays locked.
                 Trace::Protection { .. } => return None,
                 Trace::Expected { id } => (String::new(), *id),
                 Trace::Gap { host, next: id, .. }

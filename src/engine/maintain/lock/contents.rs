@@ -1,4 +1,4 @@
-//! Tells whether two versions of an object have the same contents.
+//! Determines whether two versions of an object have the same contents.
 //!
 //! An ETag is a hash of the contents only on some stores. With SSE-KMS every upload gets a new one, so an object
 //! that `recover` has written again would count as overwritten for ever. Versions of one length whose tags
@@ -40,7 +40,7 @@ pub(super) fn listed(place: &Place, prefix: &str) -> Result<Option<Vec<ObjectVer
     }
 }
 
-/// What cannot be read counts as different, so that its versions are kept.
+/// Unreadable versions count as different, so that they are kept.
 fn are_equal(
     place: &Place,
     vault: &dyn Vault,

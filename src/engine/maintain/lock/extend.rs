@@ -27,7 +27,7 @@ pub struct ObjectFailure {
     /// True if the object is not there.
     #[serde(skip)]
     pub is_gone: bool,
-    /// True if the bucket's policy, as that of an earlier release, may not allow locks on its kind.
+    /// True if the bucket policy may forbid locks on this kind of object, as that of an earlier release does.
     #[serde(skip)]
     pub is_forbidden: bool,
 }
@@ -85,7 +85,7 @@ pub fn plan(
     for (key, answer) in unknown.iter().zip(for_all(&unknown, context, ask)?) {
         let before = match answer {
             Ok(before) => before,
-            // Credentials without the right to read locks may still be able to set them.
+            // Credentials without permission to read locks may still be able to set them.
             Err(StoreError::Denied { .. }) => None,
             Err(error @ StoreError::NotFound { .. }) => {
                 plan.troubles.push(failure(key, &error));

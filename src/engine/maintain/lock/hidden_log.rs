@@ -1,4 +1,4 @@
-//! Finds the files of a database's log that a bucket hides although they are needed.
+//! Finds WAL files that are still needed, but are behind a delete marker.
 //!
 //! No record names these files, so a listing cannot tell that the newest ones are gone. Their versions can.
 
@@ -18,14 +18,14 @@ use crate::store::kind::ObjectKind;
 use crate::store::past::by_key;
 use crate::store::vault::ObjectVersion;
 
-/// A file of a log in one store, with the version that was stored first.
+/// A WAL file in one store, with the version that was stored first.
 struct Found<'a> {
     stored: Stored,
     original: &'a ObjectVersion,
     is_hidden: bool,
 }
 
-/// The files among `all`, without hidden ones for which another stands in.
+/// The files among `all`, except deleted ones that have a visible file of the same name.
 fn files(all: &[ObjectVersion]) -> Vec<Found<'_>> {
     let found = by_key(all).filter_map(|versions| {
         let original = versions.iter().rfind(|one| !one.is_marker)?;
@@ -38,14 +38,14 @@ fn files(all: &[ObjectVersion]) -> Vec<Found<'_>> {
     found
 }
 
-/// Whether `version` does not belong to the repository, as what `recover` has hidden because it was planted.
+/// Whether `version` does not belong to the repository, such as a planted object that `recover` has hidden.
 pub(super) fn is_junk(place: &Place, keyring: &Keyring, version: &ObjectVersion) -> bool {
     let Some(vault) = place.client.store().vault() else { return false };
     let body = place.client.finish(vault.get_version(&version.key, &version.id, limits::SEGMENT_MAX_BYTES));
     body.is_ok_and(|body| verdict(keyring, &|_| None, &version.key, &body) == Verdict::Bad)
 }
 
-/// The hidden files among the versions `all` that a window of recovery needs.
+/// The hidden files among the versions `all` that a recovery window needs.
 pub(super) fn needed(
     place: &Place,
     all: &[ObjectVersion],
@@ -55,7 +55,7 @@ pub(super) fn needed(
     if !files.iter().any(|one| one.is_hidden) {
         return Ok(Vec::new());
     }
-    // A history never expires, and a hidden one cannot be read.
+    // A timeline history file never expires, and a hidden one cannot be read.
     let is_history = |one: &Found<'_>| matches!(one.stored.file, File::History(_));
     let listed = files.iter().filter(|one| !one.is_hidden || !is_history(one));
     let listed = listed.map(|one| ObjectMeta { key: one.stored.key.clone(), size: 0, modified: None });
@@ -65,8 +65,8 @@ pub(super) fn needed(
     Ok(files.into_iter().map(|one| one.stored.key).collect())
 }
 
-/// The name of the newest segment of the cluster `system`, if all of `places` that have had it hide it. `prune`
-/// never deletes the end of a log.
+/// The name of the newest segment of the cluster `system`, if it is hidden in every store that has had it. `prune`
+/// never deletes the end of the WAL.
 pub fn end(places: &[Place], repository: &Repository, system: u64) -> Result<Option<String>, LockError> {
     let prefix = format!("{}{system}/", ObjectKind::Log.prefix());
     let is_segment = |stored: &Stored| matches!(stored.file, File::Segment(_));

@@ -1,4 +1,4 @@
-//! The ledger: a local record of when each object's lock expires in one store.
+//! A local record of when each object's lock expires in one store.
 //!
 //! It is a cache; without it, every object is queried once. An entry is only used while plenty of time is
 //! left. If somebody shortens a retention, which is possible in governance mode, that remains unnoticed
@@ -27,7 +27,7 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// The ledger of `place` in this machine's cache.
+    /// Opens this machine's lock cache for `place`.
     pub fn of(local: &LocalPaths, place: &Place) -> Self {
         Self::open(&local.cache.join("locks"), &place.client.location())
     }

@@ -5,9 +5,8 @@
 //! less than half of the time is left, not every night. Only what the `chosen` snapshots need is renewed,
 //! with the records that say which snapshots count.
 //!
-//! Retentions can only be queried one object at a time. Results are therefore cached on this machine
-//! ([`ledger`]) and queried again when little time is left. `lock audit` ignores that cache and queries every
-//! object.
+//! Retentions can only be queried one object at a time. Results are therefore cached on this machine and queried again
+//! when little time is left. `lock audit` ignores that cache and queries every object.
 
 pub mod audit;
 pub mod chosen;

@@ -23,7 +23,8 @@ pub struct Unlocked {
 }
 
 impl Unlocked {
-    /// True if only the bucket's policy is older than this release. Every snapshot is locked then.
+    /// True if all failures are due to a bucket policy from an earlier release. Every snapshot is still locked in that
+    /// case.
     pub fn is_for_old_policy(&self) -> bool {
         self.objects.iter().all(|one| one.is_forbidden)
     }

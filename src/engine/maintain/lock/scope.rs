@@ -18,7 +18,7 @@ use crate::store::ObjectMeta;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 
-/// The objects that are locked whichever snapshots are chosen. `prune` keeps the log to its windows.
+/// The objects that are locked whichever snapshots are chosen. `prune` trims the WAL to its recovery windows.
 pub fn common(place: &Place) -> Result<Vec<Key>, LockError> {
     let mut keys = Vec::new();
     for kind in ObjectKind::locked() {

@@ -59,13 +59,13 @@ pub fn is_deleted_record(versions: &[ObjectVersion], since: Timestamp) -> bool {
 pub struct HiddenObjects {
     /// Write-once objects that were overwritten.
     pub overwritten: BTreeSet<String>,
-    /// Deleted runbooks and evidence, protections that nobody has ended, and needed files of a log.
+    /// Deleted runbooks and evidence, protections that were never released, and needed WAL files.
     pub deleted: BTreeSet<String>,
 }
 
 impl HiddenObjects {
-    /// Examines `place`, ignoring evidence older than `since`. Finds nothing if versions cannot be listed.
-    /// Without a maintainer's `judge`, it cannot tell which decisions and files of a log matter.
+    /// Examines `place`, ignoring evidence older than `since`. Finds nothing if versions cannot be listed. Without
+    /// `retained`, which takes a maintainer's key, it cannot tell which decisions and WAL files matter.
     pub fn of(
         place: &Place,
         since: Timestamp,
@@ -73,7 +73,7 @@ impl HiddenObjects {
     ) -> Result<Self, LockError> {
         let all = listed(place, "")?.unwrap_or_default();
         let (mut struck, keyring) = (Self::default(), judge.map(|(repository, _)| repository.keyring()));
-        // A name that several hosts may want can have been taken by junk at first, which `recover` has removed.
+        // A name that several hosts can write may first have held a planted object, which `recover` has since removed.
         let is_valid = |key: &Key| {
             let body =
                 key.is_contested().then(|| place.client.get_bounded(key, limits::SEGMENT_MAX_BYTES).ok());
@@ -113,7 +113,7 @@ impl HiddenObjects {
     }
 }
 
-/// The keys of the hidden decisions that would protect a snapshot which is shown.
+/// The keys of the hidden decisions that would protect a visible snapshot.
 fn deleted_protections(
     place: &Place,
     all: &[ObjectVersion],

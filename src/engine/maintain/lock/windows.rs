@@ -1,4 +1,4 @@
-//! For how long snapshots and evidence have their locks renewed for their age alone.
+//! The ages up to which the locks of all snapshots and evidence are renewed.
 
 use std::time::Duration;
 
@@ -8,14 +8,14 @@ const SNAPSHOTS_DEFAULT: Duration = Duration::from_secs(30 * 86_400);
 /// A year, plus a month for an audit.
 const EVIDENCE_DEFAULT: Duration = Duration::from_secs(400 * 86_400);
 
-/// `lock_window` and `lock_evidence`, as far as somebody has set them.
+/// `lock_window` and `lock_evidence`, if configured.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Windows {
     pub snapshots: Option<Duration>,
     pub evidence: Option<Duration>,
 }
 
-/// The greatest ages that count as young.
+/// The lock windows with defaults applied.
 #[derive(Clone, Copy, Debug)]
 pub struct Ages {
     pub snapshots: Duration,
@@ -23,7 +23,7 @@ pub struct Ages {
 }
 
 impl Windows {
-    /// By default, a snapshot is young for as long as the longest lock of `places` lasts.
+    /// The default window for snapshots is the longest lock duration among `places`.
     pub fn ages(self, places: &[Place]) -> Ages {
         let longest = places.iter().filter_map(|place| Some(place.policy()?.duration)).max();
         Ages {

@@ -1,7 +1,7 @@
-//! Carries out a plan: in the store itself, or by copying the result to another place.
+//! Carries out a plan: in the store itself, or by copying the result to another store.
 //!
-//! A deleted object comes back by the removal of its markers, which costs nothing. If it was overwritten, or
-//! the markers cannot be removed, its sound version is read and written again. What was planted gets a marker.
+//! A deleted object is recovered by removing its delete markers, which costs nothing. If it was overwritten, or the
+//! markers cannot be removed, its valid version is read and written again. Planted objects get a delete marker.
 
 use std::collections::BTreeMap;
 
@@ -75,7 +75,7 @@ impl Plan {
         for group in by_rank(self.steps(at), |(stack, _)| stack.key()) {
             let work = |(stack, change): &(&Stack, Change)| match (change, &versioned) {
                 (Change::Planted, Some(versioned)) => versioned.hide(stack.key()).map(|()| Done::Hidden),
-                // The proof names it, if it does any harm.
+                // The final verification reports it if it does any harm.
                 (Change::Planted, None) => Ok(Done::Nothing),
                 _ => self.bring_back(place, stack, &budget),
             };
@@ -128,8 +128,8 @@ impl Plan {
         Ok(Done::Rewritten(bytes))
     }
 
-    /// The sound version of `stack`. Of a pack with several, that is the first whose chunks are right: a
-    /// replica may have mended the oldest.
+    /// Reads the valid version of `stack`. For a pack with several versions, that is the first whose chunks verify: the
+    /// oldest may have been repaired from a replica.
     fn read_sound(&self, stack: &Stack) -> Result<Option<(usize, Bytes)>, StoreError> {
         let Some(sound) = stack.sound else { return Ok(None) };
         let (first, distinct) = (self.history.read_version(stack, sound)?, stack.distinct());
@@ -182,7 +182,7 @@ impl Plan {
         let Some((_, body)) = self.read_sound(stack)? else { return Ok(None) };
         let bytes = body.len() as u64;
         match there {
-            // The side file that it had follows, and may be needed to mend it.
+            // Do not generate a sidecar: the original one is copied later, and may be needed to repair the object.
             None if side::key_of(key).is_some_and(|side| self.has(&side)) => {
                 target.create_alone(key, body).map(|()| Some(bytes))
             }

@@ -1,4 +1,4 @@
-//! Every version of every object in the stores of a repository, and which of them is the sound one.
+//! Every version of every object in the stores of a repository, and which of them is the valid one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,12 +26,12 @@ const BODY_MAX_BYTES: u64 = limits::PACK_MAX_BYTES * 2;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Change {
-    /// A marker hides it.
+    /// A delete marker hides it.
     Deleted,
     Overwritten,
-    /// It is in sight, and none of its versions belongs to the repository.
+    /// It is visible, and none of its versions belongs to the repository.
     Planted,
-    /// It is sound, and newer than the time in question.
+    /// It is valid, and newer than the requested time.
     Added,
 }
 
@@ -60,12 +60,12 @@ impl Stack {
         self.versions[0].is_marker
     }
 
-    /// Whether the version `at` has the contents of the sound one.
+    /// Whether the version `at` has the contents of the valid one.
     pub fn is_sound(&self, at: usize) -> bool {
         self.sound().is_some_and(|sound| are_same(sound, &self.versions[at]))
     }
 
-    /// How the object differs from its sound version. Junk that is hidden already has no change.
+    /// How the object differs from its valid version. Junk that is hidden already has no change.
     pub fn change(&self) -> Option<Change> {
         match (self.sound, self.is_hidden()) {
             (Some(_), true) => Some(Change::Deleted),
@@ -74,7 +74,7 @@ impl Stack {
         }
     }
 
-    /// The versions and markers above the newest sound one.
+    /// The versions and markers above the newest valid one.
     pub fn above(&self) -> &[ObjectVersion] {
         let count = (0..self.versions.len()).take_while(|at| !self.is_sound(*at)).count();
         &self.versions[..count]
@@ -146,13 +146,13 @@ impl History {
         self.objects.values().flatten()
     }
 
-    /// The stacks of `key` that have a sound version.
+    /// The stacks of `key` that have a valid version.
     pub fn sound_of<'a>(&'a self, key: &str) -> impl Iterator<Item = &'a Stack> + use<'a> {
         let stacks = Key::new(key).ok().and_then(|key| self.objects.get(&key));
         stacks.into_iter().flatten().filter(|stack| stack.sound.is_some())
     }
 
-    /// When a sound version of `key` was first stored.
+    /// When a valid version of `key` was first stored.
     pub fn created(&self, key: &str) -> Option<Timestamp> {
         self.sound_of(key).map(Stack::created).min()
     }
@@ -162,12 +162,12 @@ impl History {
         self.sound_of(key).any(|stack| !stack.is_hidden())
     }
 
-    /// When the last store hid `key`; `None` while it is in sight.
+    /// When the last store hid `key`; `None` while it is visible.
     pub fn hidden_since(&self, key: &str) -> Option<Timestamp> {
         self.sound_of(key).map(Stack::since).max().filter(|_| !self.is_in_sight(key))
     }
 
-    /// Declares that no version of the objects that are `meant` belongs to the repository.
+    /// Declares that no version of the selected objects belongs to the repository.
     pub fn reject(&mut self, is_meant: impl Fn(&Key) -> bool) {
         let meant = self.objects.iter_mut().filter(|(key, _)| is_meant(key));
         meant.flat_map(|(_, stacks)| stacks).for_each(|stack| stack.sound = None);
@@ -190,8 +190,8 @@ impl History {
         }
     }
 
-    /// A read-only store with the sound version of each object that is `shown`, hidden or not. What is
-    /// temporary is shown only while it is in sight.
+    /// A read-only store with the valid version of each object that `is_shown` accepts, even if deleted. Temporary
+    /// objects are included only if they are not deleted.
     pub fn view(&self, is_shown: impl Fn(&Key) -> bool) -> Result<Client, StoreError> {
         let held = |stacks: &[Stack]| {
             let is_over = |stack: &Stack| stack.is_hidden() && stack.key().kind().traits().is_temporary;

@@ -1,4 +1,4 @@
-//! The part of a recovery that comes before any key: which config is the repository's, and which slots stand.
+//! The part of a recovery that needs no key: determines the repository's config and its valid slots.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,8 +16,8 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 
-/// Chooses the sound versions of the config and of all below `keys/`. Returns the slots whose removal is
-/// undone, by this recovery or an earlier one.
+/// Chooses the valid versions of the config and of everything below `keys/`. Returns the slots whose removal is undone,
+/// by this recovery or an earlier one.
 pub(super) fn choose(
     history: &mut History,
     request: &Request,
@@ -70,7 +70,7 @@ fn is_removal_undone(history: &History, slot: &str, request: &Request) -> bool {
         || !history.is_in_sight(&removal::name_of(slot)) && history.sound_of(&key).any(is_rewritten)
 }
 
-/// A repository that has been in the store.
+/// A repository, and the period during which the store held it.
 struct Tenant {
     config: Config,
     first: Timestamp,
@@ -106,7 +106,7 @@ pub(super) fn predecessor(history: &History, config: &Config) -> Result<Option<S
     Ok(others.into_iter().find(is_earlier).map(|other| other.config.fingerprint().to_string()))
 }
 
-/// The config of the repository that is meant; `None` if no version of any is left.
+/// The config of the repository to recover; `None` if no version of any is left.
 fn config_of(history: &History, request: &Request) -> Result<Option<Config>, RecoverError> {
     let tenants = tenants(history)?;
     let is_pinned = |one: &&Tenant| {

@@ -1,12 +1,12 @@
 //! Brings a repository back from the versions that its bucket has kept.
 //!
-//! No time has to be known. Objects are written once and signed, so each has a version that is `sound`, or it
-//! was planted. Those versions make a view that opens like a repository, and the `survey` of that view says
-//! which of the hidden objects are needed. Nothing that was added is lost: the newest good backup may be there.
+//! The time of the attack need not be known. Objects are written once and signed, so each either has a valid version or
+//! was planted. The valid versions form a view that opens like a repository, and the `survey` of that view determines
+//! which deleted objects are needed. Objects added since are kept: they may include the newest good backup.
 //!
-//! A thief's `forget` and `prune` are signed like honest ones. They are not rolled back, which every host
-//! would take for an attack: new records `revive` their snapshots. At last the result is opened as on a new
-//! machine, for the `proof`. The sweep of old versions goes by the same survey.
+//! An attacker's `forget` and `prune` are signed like legitimate ones. They are not rolled back, because every host
+//! would detect that as an attack: new records `revive` their snapshots instead. Finally the result is opened and
+//! checked as on a new machine. The sweep of old versions uses the same survey.
 
 pub mod apply;
 pub mod history;
@@ -29,10 +29,10 @@ use crate::repo::validity::epoch_store::EpochError;
 use crate::repo::validity::forget::DecisionError;
 use crate::store::error::StoreError;
 
-/// What a person has said about the recovery.
 #[derive(Clone, Debug, Default)]
 pub struct Request {
-    /// What was given up until then stays so. Without it, every snapshot comes back that is still whole.
+    /// Snapshots forgotten or deleted before this time stay so. Without it, every snapshot whose data is complete is
+    /// recovered.
     pub as_of: Option<Timestamp>,
     /// Undo the removals of key slots since `as_of`.
     pub restores_keys: bool,

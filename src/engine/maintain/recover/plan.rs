@@ -1,4 +1,4 @@
-//! Decides what the recovered repository consists of, and what that takes in each store. Changes nothing.
+//! Decides what the recovered repository consists of, and which changes each store needs. Changes nothing.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -112,7 +112,7 @@ impl Plan {
         Ok(())
     }
 
-    /// A side file comes back with its object, or as all that is left of a snapshot's record.
+    /// A sidecar is recovered with its object, or alone if it is all that is left of a snapshot's record.
     fn add_sides(&mut self, hidden: &BTreeSet<String>) {
         let is_wanted = |object: Key| {
             self.has(&object)
@@ -125,7 +125,7 @@ impl Plan {
         self.returning.extend(sides);
     }
 
-    /// The keys of the slots whose removal is undone sign again.
+    /// Makes the signing keys of reinstated slots valid again.
     fn admit_keys(&mut self) -> Result<(), RecoverError> {
         let Some(repository) = self.indexed.as_ref().map(IndexedRepository::repository) else {
             return Ok(());
@@ -139,8 +139,8 @@ impl Plan {
         Ok(())
     }
 
-    /// Gives the newest keys to the writers' slots that were out of sight during a rotation. Returns the slots
-    /// that still lack them: one that reads may have been deleted to shut its holder out.
+    /// Gives the newest keys to the writers' slots that were hidden during a rotation. Returns the slots that still
+    /// lack them: a slot with read access may have been deleted to lock its holder out.
     pub fn renew_slots(&self, repository: &Repository) -> Result<Vec<String>, SlotError> {
         let (client, public) = (repository.client(), &repository.config().public);
         let newest = generations::key_of(public.generations.len() as u32).ok();
@@ -180,7 +180,7 @@ impl Plan {
         own.filter_map(|stack| Some((stack, stack.change()?))).filter(|(stack, change)| match change {
             Change::Deleted => self.returning.contains(stack.key().as_str()),
             Change::Overwritten => !stack.key().kind().traits().is_temporary,
-            // If only the other of a pair is sound, `repair` mends the object from that.
+            // If its spare copy is valid, `repair` rewrites the object from that.
             Change::Planted => !self.has_sound_twin(stack.key()),
             Change::Added => false,
         })
@@ -220,7 +220,8 @@ impl Judge<'_> {
             }
             // With nothing ever collected, nobody had a reason to hide it.
             (_, Need::Unknown) => self.own_slot.is_some() || is_since_then || !self.was_pruned(),
-            // A thief's base backup may have shortened the window, so that the log only seems to have expired.
+            // An attacker's base backup may have shortened the recovery window, so that the WAL only seems to have
+            // expired.
             (ObjectKind::Log, Need::Garbage) => is_since_then,
             (_, Need::Garbage | Need::Optional) => false,
         }

@@ -1,4 +1,4 @@
-//! Looks at a recovered repository as its next user would, on a machine that has never seen it.
+//! Checks a recovered repository as its next user would, on a machine that has never seen it.
 
 use std::collections::HashSet;
 

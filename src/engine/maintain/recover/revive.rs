@@ -1,4 +1,4 @@
-//! Chooses the snapshots that count again, and writes the records that say so.
+//! Chooses the snapshots to make valid again, and writes the records that revive them.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -18,7 +18,7 @@ use crate::repo::validity::epoch_store;
 use crate::repo::validity::forget::{self, Decision, DecisionKind, Decisions};
 use crate::store::kind::ObjectKind;
 
-/// A snapshot that was given up.
+/// A snapshot that was forgotten or deleted.
 #[derive(Clone, Debug)]
 pub struct GivenUp {
     pub snapshot: Snapshot,
@@ -29,14 +29,14 @@ pub struct GivenUp {
 /// What a recovery does about snapshots.
 #[derive(Clone, Debug, Default)]
 pub struct Revival {
-    /// All that the result has to list, oldest first.
+    /// The snapshots that the recovered repository must list, oldest first.
     pub wanted: Vec<SnapshotId>,
     pub revived: Vec<GivenUp>,
     /// Those that would come back, but some of their data is gone.
     pub broken: Vec<GivenUp>,
     /// True if one of those was protected, and its protection had not run out.
     pub has_broken_protected: bool,
-    /// How many whole ones stay forgotten because of `as_of`.
+    /// How many complete ones stay forgotten because of `as_of`.
     pub earlier: usize,
     /// The protections to be in force again, with their ends.
     pub protections: BTreeMap<SnapshotId, Option<Timestamp>>,
@@ -57,7 +57,7 @@ impl Revival {
         let mut ledgers = None;
         for (entry, standing) in census.stored() {
             let Ok(snapshot) = &entry.snapshot else { continue };
-            // What a removed key has signed comes back only if it has counted after the removal.
+            // A snapshot signed by a removed key is revived only if it was still valid after the removal.
             if visibility.is_revoked(snapshot) {
                 let ledgers = match &ledgers {
                     Some(ledgers) => ledgers,
@@ -86,7 +86,7 @@ impl Revival {
             let is_earlier = one.since.zip(request.as_of).is_some_and(|(since, time)| since <= time);
             match (is_earlier, faulty.contains(&one.snapshot.id)) {
                 (false, false) => revival.revived.push(one),
-                // A backup that a collection has overtaken was never acknowledged.
+                // A backup that a prune has invalidated was never acknowledged.
                 (false, true) if one.since.is_some() => revival.broken.push(one),
                 (true, false) => revival.earlier += 1,
                 _ => {}
@@ -160,13 +160,14 @@ fn given_up_at(
     let forgets = decisions.all.iter().filter(is_about).filter(|_| decisions.is_forgotten(&entry.id));
     let was_hidden = |key: &str| history.hidden_since(key).is_some_and(|since| Some(since) <= as_of);
     let record = snapshot_key(&entry.host, &entry.id);
-    // A decision that went before its snapshot had been undone, although that record may be gone.
+    // If a decision was deleted before its snapshot, it had been undone, even though the undo record may be gone.
     let names =
         forgets.map(|one| forget::name_of(&one.name)).filter(|key| !was_hidden(key) || was_hidden(&record));
     names.filter_map(|key| history.created(&key)).max().or_else(|| history.hidden_since(&record))
 }
 
-/// The hashes of planted or overwritten records that a backup has followed: a writer cannot read them.
+/// The hashes of planted or overwritten records that a backup has named as its predecessor: a writer cannot read
+/// records to verify them.
 fn followed_junk(
     history: &History,
     census: &Census,

@@ -1,4 +1,4 @@
-//! Finds the sound version of each object by its signature, whatever the store says about dates.
+//! Finds the valid version of each object by its signature, whatever the store says about dates.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::{Mutex, PoisonError};
@@ -23,8 +23,8 @@ use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 use crate::store::side;
 
-/// Whether a name of this kind is rightly used again once its object is gone, so that the newest version that
-/// verifies is the sound one. Of the others it is the oldest.
+/// Whether names of this kind are legitimately reused after deletion. If so, the newest version that verifies is the
+/// valid one; otherwise the oldest is.
 fn is_reused(kind: ObjectKind) -> bool {
     match kind {
         ObjectKind::Config
@@ -50,8 +50,8 @@ fn is_reused(kind: ObjectKind) -> bool {
     }
 }
 
-/// Reads the stacks that are `meant`, and gives each the first version that `is_good`. A spare copy is judged
-/// by the object in it.
+/// Reads the selected stacks, and marks the first version that `is_good` as valid. A spare copy is verified by the
+/// object that it contains.
 pub(super) fn choose(
     history: &mut History,
     is_meant: impl Fn(&Stack) -> bool,
@@ -126,7 +126,7 @@ pub(super) fn verify(
             && !epoch_store::is_ignored(keyring, key.as_str(), body)
     };
     choose(history, is_meant, is_good, context)?;
-    // What is left when the last suspects have gone may be planted too.
+    // Rejecting a file exposes its neighbours as new suspects, so repeat until none is left.
     let mut verified = HashSet::new();
     loop {
         let suspects = &suspects_in_log(history) - &verified;
@@ -139,15 +139,15 @@ pub(super) fn verify(
     }
 }
 
-/// The side file of a planted segment would make the log look as if its end were lost.
+/// The sidecar of a planted segment would make the WAL look as if its end were lost.
 fn reject_sides_of_planted_log(history: &mut History) {
     let is_planted = |key: &&Key| key.kind() == ObjectKind::Log && history.created(key.as_str()).is_none();
     let sides: HashSet<Key> = history.objects.keys().filter(is_planted).filter_map(side::key_of).collect();
     history.reject(|key| sides.contains(key));
 }
 
-/// The files of the log that could be planted without replacing anything: rivals of others, histories, and
-/// the ends of each run of segments. Reading all would take as long as a restore.
+/// The WAL files that could be planted without replacing anything: conflicting files, timeline histories, and the ends
+/// of each run of segments. Reading all would take as long as a restore.
 fn suspects_in_log(history: &History) -> HashSet<Key> {
     let mut systems: BTreeMap<u64, Vec<(Stored, ObjectMeta)>> = BTreeMap::new();
     let sound = history.objects.iter().filter(|(_, stacks)| stacks.iter().any(|one| one.sound.is_some()));

@@ -1,4 +1,4 @@
-//! Opens the sound versions of a repository as a view, and judges the objects that are hidden.
+//! Opens the valid versions of a repository as a view, and decides which deleted objects are needed.
 
 use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
@@ -22,7 +22,7 @@ use crate::repo::snapshot::{Snapshot, snapshot_key};
 use crate::store::client::Client;
 use crate::store::key::Key;
 
-/// Why the view cannot be judged.
+/// Why the view could not be opened.
 #[derive(Debug)]
 pub enum Unopened<E> {
     /// No key was given, or none opens it.
@@ -47,7 +47,7 @@ pub struct Survey {
     pub history: History,
     /// The slots whose removal is undone.
     pub(super) unremoved: BTreeSet<String>,
-    /// The view of all sound versions; `None` without a key that can judge them.
+    /// The view of all valid versions; `None` without a key that can verify them.
     pub opened: Option<Repository>,
     merged: HashSet<SegmentName>,
 }
@@ -78,7 +78,7 @@ pub(super) struct Verdicts {
 }
 
 impl Survey {
-    /// Finds the sound versions in `history`. Without a key, only the config and the slots are verified.
+    /// Finds the valid versions in `history`. Without a key, only the config and the slots are verified.
     pub fn take<O: Opener>(
         mut history: History,
         request: &Request,
@@ -144,13 +144,14 @@ impl Survey {
         Some(Unopened::Removed { slot, before })
     }
 
-    /// The objects with a sound version that some store hides.
+    /// The objects with a valid version that some store hides.
     pub(super) fn hidden(&self) -> BTreeSet<String> {
         let hidden = self.history.stacks().filter(|stack| stack.sound.is_some() && stack.is_hidden());
         hidden.map(|stack| stack.key().to_string()).collect()
     }
 
-    /// Judges the hidden objects as if the snapshots `revived` counted again. `census` is that of `repository`.
+    /// Classifies the hidden objects as if the snapshots `revived` were valid again. `statuses` must come from
+    /// `repository`.
     pub(super) fn judge(
         &self,
         (repository, census): (&Repository, Census),
@@ -164,7 +165,7 @@ impl Survey {
             .filter(|(entry, standing)| *standing == Standing::Void && !ids.contains(&entry.id));
         let void = void.map(|(entry, _)| snapshot_key(&entry.host, &entry.id));
         let void: BTreeSet<String> = void.filter(|key| !self.history.is_in_sight(key)).collect();
-        // Their collection may be too long ago to be on record, and then they would look like losses.
+        // The prune that deleted them may be too old to be on record, in which case they would look like losses.
         let repository = repository.over(self.history.view(|key| !void.contains(key.as_str()))?);
         let mut kept = Kept::of(&take::of_view(&repository, census.into_listed())?, now);
         kept.after_reviving(revived);

@@ -1,6 +1,6 @@
 //! Destroys versions that were hidden long ago, are no longer locked, and that nothing needs.
 //!
-//! A hidden version may be all that is left of a backup, so this takes a clearance like `prune`, and destroys
+//! A hidden version may be all that is left of a backup, so this requires the same permit as `prune`, and destroys
 //! nothing while any data that is needed lies hidden. A marker goes last, when nothing below it can reappear.
 
 use std::collections::BTreeMap;
@@ -44,7 +44,7 @@ pub struct SweepPlan {
     pub bytes: u64,
     /// Versions that are kept: hidden too recently, or needed.
     pub kept: u64,
-    /// Objects whose sound version lies below another: all their versions are kept.
+    /// Objects whose valid version lies below another: all their versions are kept.
     pub overwritten: Vec<Key>,
     /// Hidden objects that may be needed: all their versions are kept too.
     pub deleted: Vec<Key>,
@@ -136,7 +136,7 @@ fn of_one(stack: &Stack, before: Timestamp) -> Hidden {
 }
 
 impl SweepPlan {
-    /// The objects out of sight without which a snapshot or a log is not whole.
+    /// The deleted or overwritten objects without which a snapshot or the WAL is incomplete.
     pub fn lost(&self) -> impl Iterator<Item = &Key> {
         let is_vital = |key: &&Key| key.kind().traits().is_data || key.kind().traits().rank == Rank::Index;
         self.deleted.iter().chain(&self.overwritten).filter(is_vital)

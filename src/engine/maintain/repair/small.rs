@@ -1,5 +1,5 @@
-//! Repairs the small objects from their spare copies. Whatever is overwritten or deleted is kept aside first,
-//! except for the remains of a key slot that a signed record says was removed.
+//! Repairs the small objects from their spare copies. Whatever is overwritten or deleted is quarantined first, except
+//! for the remains of a key slot that a signed record says was removed.
 
 use std::collections::BTreeSet;
 
@@ -90,8 +90,8 @@ fn mend(
     Ok(())
 }
 
-/// Rewrites those of the `damaged` objects and spare copies whose counterpart is intact, and does nothing else.
-/// A check must have found them mendable: only that tells a lost object from a deleted one.
+/// Rewrites those of the `damaged` objects and spare copies whose counterpart is intact, and does nothing else. A check
+/// must have found them repairable: only a check can distinguish a lost object from a deleted one.
 pub fn mend_pairs(repository: &Repository, damaged: &BTreeSet<Key>) -> Vec<(Key, Result<(), StoreError>)> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let mend = |name: &Key| {

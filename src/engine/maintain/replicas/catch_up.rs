@@ -30,15 +30,17 @@ const SETTLE_LIMIT: Duration = Duration::from_secs(10);
 const COMMIT_GRACE: Duration = Duration::from_secs(2);
 /// How long a backup may spend on writes that replicas have missed.
 const DRAIN_LIMIT: Duration = Duration::from_secs(300);
-/// The same for a disk that has been away. Nobody may carry it off half filled, and it has weeks to make up for.
+/// The same limit for a disk that has been disconnected. It may be weeks behind, and must not be unplugged half synced.
 const LEVEL_LIMIT: Duration = Duration::from_secs(4 * 3600);
 
-/// Like [`finish`], but goes by what the disks among the replicas hold, so that each that is called up to date restores alone.
+/// Like [`finish`], but also compares the contents of disk replicas, so that each one reported as up to date can
+/// restore on its own.
 pub fn complete(repository: &Repository, interrupt: &Interrupt) -> Option<SetState> {
     let client = repository.client();
     let members = client.store().replicas()?.set().members();
     pass_on(client, interrupt);
-    // A replica that was away may still have a removed slot, which must not spread. `replica sync` reports a failure.
+    // A replica that was unreachable may still have a removed slot, which must not spread. `replica sync` reports a
+    // failure.
     let _ = removal::repeat(client);
     let left_over = level(client, |_| true, interrupt);
     if left_over.iter().any(|key| needs::may_matter(key)) && repository.keyring().role() >= Role::Maintainer {
@@ -50,14 +52,16 @@ pub fn complete(repository: &Repository, interrupt: &Interrupt) -> Option<SetSta
         // There may be room now for what did not fit.
         level(client, |_| true, interrupt);
     }
-    // Reading what only a mirror had has queued it for the others. It may be gone by now, and a full mirror could not be asked.
+    // Objects read from a mirror alone were queued for the other replicas. They may have been deleted since, and a full
+    // mirror could not be queried.
     if members.iter().any(|one| one.is_disk_mirror()) {
         within(client, interrupt, Duration::ZERO, SETTLE_LIMIT);
     }
     state(client)
 }
 
-/// To be called before anything is forgotten or deleted. Fills the mirrors on disks, and leaves out one that still lacks data.
+/// To be called before anything is forgotten or deleted. Syncs the disk mirrors, and excludes any that still lacks
+/// data.
 pub fn before_deleting(client: &Client, interrupt: &Interrupt) {
     fill_mirrors(client, interrupt);
     let members = client.store().replicas().into_iter().flat_map(|replicas| replicas.set().members());
@@ -94,8 +98,8 @@ fn judge_and_clear(
     Ok(clear_mirrors(repository.client(), (clearance, &needs.with(Need::Garbage)), &|_| true, interrupt)?)
 }
 
-/// Deletes `garbage` from the `wanted` mirrors on disks alone. A running backup may be about to store some of it on the others, so the
-/// mirrors have to be filled afterwards.
+/// Deletes `garbage` from the `wanted` mirrors on disks alone. A running backup may be about to store some of it on the
+/// others, so the mirrors have to be synced afterwards.
 pub fn clear_mirrors(
     client: &Client,
     (clearance, garbage): (&Clearance, &BTreeSet<String>),
@@ -141,7 +145,7 @@ fn state(client: &Client) -> Option<SetState> {
     Some(set.state())
 }
 
-/// Waits up to `settling` for the writes that are under way, and works off the queues for up to `draining`.
+/// Waits up to `settling` for the writes in flight, and drains the queues for up to `draining`.
 pub fn within(client: &Client, interrupt: &Interrupt, settling: Duration, draining: Duration) {
     let Some(set) = client.store().replicas().map(|replicas| replicas.set()) else { return };
     client.ask_replicas(|set| set.settle(settling));

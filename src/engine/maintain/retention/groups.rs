@@ -1,7 +1,7 @@
 //! Groups snapshots by host and job, or by host and sources if they have no job.
 //!
-//! Machines that share a host name have their own groups, so that none pushes out another's snapshots. So
-//! do imported snapshots: nobody had them in mind when the policy was written.
+//! Machines that share a host name have their own groups, so that none pushes out another's snapshots. So do imported
+//! snapshots, because the policy was not written for them.
 //!
 //! A policy applies to each group separately. It is not applied if something is wrong with the job, because
 //! the old snapshots may then be the only good ones.
@@ -22,7 +22,7 @@ use crate::repo::snapshot::{Origin, Snapshot};
 use crate::repo::validity::visible::Visibility;
 use crate::repo::wal::window;
 
-/// Without it, the next run would not know of the change.
+/// The snapshot that shows a mass change is kept too, or the next run would not know of the change.
 const MARKED: &str = "it shows a mass change; stays with the one before it";
 
 /// The snapshots of one group, oldest first.
@@ -128,7 +128,7 @@ impl Group {
         machines::has_clones(&self.current(), now)
     }
 
-    /// The decision about each snapshot; all stay if there is an `objection`.
+    /// The decision about each snapshot; all stay if there is a `skip_reason`.
     pub fn judge(
         &self,
         policy: &Policy,

@@ -1,8 +1,8 @@
-//! Keeps what one machine's snapshots would push out of another's, where a group has several machines.
+//! In a group with several machines, stops one machine's snapshots from displacing another's.
 //!
-//! `repo::snapshot::twins` gives a group of its own to each machine that it can tell apart. What is left is a
-//! machine that seems to have been replaced, and clones that agree in every name and id. Those show only by
-//! their tallies: a count that does not rise, or two tokens that take turns.
+//! `repo::snapshot::twins` gives a group of its own to each machine that it can tell apart. What is left is a machine
+//! that seems to have been replaced, and clones that agree in every name and id. Clones are detected only by their
+//! backup counters: a count that does not increase, or two tokens that alternate.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::repo::snapshot::{Machine, Snapshot};
 
 /// Time for a machine that has made one backup to make another, and so to show that it still exists.
 const TRIAL: Duration = Duration::from_secs(2 * 86_400);
-/// Clones count as active for this long after they last took turns.
+/// Clones count as active for this long after their snapshots last alternated.
 const ACTIVE: Duration = Duration::from_secs(14 * 86_400);
 
 const REPLACED: &str =
@@ -34,8 +34,8 @@ pub(super) fn spared(snapshots: &[&Snapshot], now: Timestamp) -> Vec<(SnapshotId
     clones.chain(last_of_earlier(snapshots, now)).collect()
 }
 
-/// Whether machines that cannot be told apart make the snapshots of a group. One turn may be a machine that was
-/// set back, which its next backup shows.
+/// Whether machines that cannot be told apart make the snapshots of a group. A single alternation may come from a
+/// machine that was rolled back; its next backup settles that.
 pub(super) fn has_clones(snapshots: &[&Snapshot], now: Timestamp) -> bool {
     let newest = snapshots.iter().max_by_key(|one| one.time).map(|one| one.id);
     let turns = turns(snapshots);
@@ -63,8 +63,8 @@ fn turns<'a>(snapshots: &[&'a Snapshot]) -> Vec<(&'a Snapshot, &'a Snapshot)> {
     all.windows(2).filter_map(turn).collect()
 }
 
-/// The last snapshot of each machine that seems to have been replaced, but may only be switched off. Containers
-/// come and go, so where there are many that did not last, theirs stay only for a while.
+/// The last snapshot of each machine that seems to have been replaced, but may only be switched off. Containers come
+/// and go, so if many machines were short-lived, their snapshots stay only for the grace period.
 fn last_of_earlier(snapshots: &[&Snapshot], now: Timestamp) -> Vec<(SnapshotId, &'static str)> {
     let (mut seen, mut earlier): (Vec<&Machine>, Vec<(&Snapshot, Option<bool>)>) = (Vec::new(), Vec::new());
     let token = |machine: &'_ Machine| machine.tally.as_ref().map(|tally| tally.token.clone());

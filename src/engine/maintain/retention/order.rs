@@ -29,7 +29,7 @@ pub struct Place {
     pub rank: u32,
 }
 
-/// The positions of all snapshots. Only the snapshots indexed by `standing` influence others.
+/// The positions of all snapshots. Only the snapshots indexed by `eligible` influence others.
 pub fn places(snapshots: &[Candidate], standing: &[usize]) -> Vec<Place> {
     let dated = |one: &Candidate| Place { made: one.time, number: 0, rank: 0 };
     let mut places: Vec<Place> = snapshots.iter().map(dated).collect();
@@ -56,7 +56,7 @@ pub fn places(snapshots: &[Candidate], standing: &[usize]) -> Vec<Place> {
     places
 }
 
-/// Sorts the indices in `standing`, newest first.
+/// Sorts the indices in `eligible`, newest first.
 pub fn newest_first(places: &[Place], mut standing: Vec<usize>) -> Vec<usize> {
     standing.sort_by_key(|at| std::cmp::Reverse((places[*at].made, places[*at].number, *at)));
     standing

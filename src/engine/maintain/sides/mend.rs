@@ -1,7 +1,7 @@
-//! Writes mended objects back, and gives side files to objects that lack them.
+//! Writes reconstructed objects back, and adds sidecars to objects that lack them.
 //!
-//! Each object is finished by itself, so an interrupted run has lost nothing. What is written back is proven to
-//! be the object, so the damaged bytes are not kept aside: they would only fill a failing disk.
+//! Each object is finished by itself, so an interrupted run has lost nothing. What is written back is proven to be the
+//! object, so the damaged bytes are not quarantined: they would only fill a failing disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
@@ -35,7 +35,7 @@ const MEMORY_MAX_BYTES: u64 = 512 << 20;
 pub enum Reach {
     /// Those that were found damaged.
     Damaged,
-    /// Those that lack a side file.
+    /// Those that lack a sidecar.
     Unprotected,
     /// All that have one.
     All,
@@ -43,7 +43,7 @@ pub enum Reach {
 
 #[derive(Clone, Copy)]
 pub struct MendRequest<'a> {
-    /// Keys of objects or of their side files.
+    /// Keys of objects or of their sidecars.
     pub damaged: &'a BTreeSet<Key>,
     pub reach: Reach,
     /// After this, only what is `damaged` is read.
@@ -54,14 +54,14 @@ pub struct MendRequest<'a> {
 
 #[derive(Debug, Default)]
 pub struct MendReport {
-    /// Objects and side files that were damaged, and are sound now.
+    /// Objects and sidecars that were repaired.
     pub mended: BTreeSet<Key>,
     /// Those that could not be written.
     pub failed: BTreeMap<Key, StoreError>,
-    /// Objects with more damage than their side files cover.
+    /// Objects with more damage than their sidecars cover.
     pub lost: BTreeSet<Key>,
     pub sides_added: u64,
-    /// Why no more side files were added.
+    /// Why no more sidecars were added.
     pub refusal: Option<StoreError>,
 }
 
@@ -84,7 +84,8 @@ impl MendReport {
     }
 }
 
-/// Mends what `request` reaches, the damaged objects first. After an interrupt, it returns what it has done.
+/// Repairs the objects in the scope of `request`, the damaged objects first. After an interrupt, it returns what it has
+/// done.
 pub fn mend(indexed: &IndexedRepository, request: &MendRequest<'_>) -> Result<MendReport, CollectError> {
     let examiner = Examiner::new(indexed);
     let work = choose(&examiner, request)?;
@@ -142,7 +143,7 @@ fn mend_one(examiner: &Examiner<'_>, key: &Key, report: &Mutex<MendReport>) -> R
     let mut condition = examiner.examine(key)?;
     if let Condition::Mendable(object) = condition {
         let written = write_back(examiner, key, object);
-        // This reads it back, and shows whether its side file is damaged too.
+        // This reads it back, and shows whether its sidecar is damaged too.
         condition = if written.is_ok() { examiner.examine(key)? } else { Condition::Unjudged };
         let is_damaged = matches!(condition, Condition::Mendable(_) | Condition::Lost);
         note(key.clone(), if is_damaged { Err(does_not_hold(examiner, key)) } else { written });
@@ -167,7 +168,7 @@ fn mend_one(examiner: &Examiner<'_>, key: &Key, report: &Mutex<MendReport>) -> R
 
 fn write_back(examiner: &Examiner<'_>, key: &Key, object: Bytes) -> Result<(), StoreError> {
     let client = examiner.client();
-    // This leaves sound replicas alone.
+    // This leaves intact replicas alone.
     if client.heal(key, limits::PACK_MAX_BYTES, &|copy| *copy == object).is_some() {
         return Ok(());
     }
@@ -182,7 +183,7 @@ fn write_back(examiner: &Examiner<'_>, key: &Key, object: Bytes) -> Result<(), S
 
 fn write_side(examiner: &Examiner<'_>, key: &Key, object: &[u8]) -> Result<(), StoreError> {
     let (client, size) = (examiner.client(), object.len() as u64);
-    // Parity that exists is kept in order, even if this machine adds none.
+    // Existing parity is maintained, even if this machine adds none.
     let usual = || Layout::choose(examiner.side_for(key)?, Share::USUAL, size);
     let Some(layout) = examiner.layout(key, size).or_else(usual) else { return Ok(()) };
     let body = file::encode(layout, object);

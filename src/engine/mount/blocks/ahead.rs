@@ -1,12 +1,11 @@
 //! Reads ahead: within a file, and on through the files that follow it in the snapshot.
 //!
-//! A backup fills its packs in the order of names, and programs that copy read in about that order. When a
-//! reader misses a block, a *stream* begins there. A scout walks on through the trees, so it knows which
-//! blocks come next even where later backups have scattered them, and has neighbours in a pack fetched
-//! together.
+//! A backup fills its packs in the order of names, and programs that copy read in about that order. When a reader
+//! misses a block, a *stream* begins there. A planner thread walks ahead through the trees, so it knows which blocks
+//! come next even where later backups have scattered them. Adjacent blocks of a pack are fetched together.
 //!
-//! The scout leaves a marker on each block. A reader that comes by moves the stream on and widens its window,
-//! so the read-ahead grows only as it is used, and a stream that nobody follows ends with its blocks.
+//! The planner leaves a marker on each block. A reader that reaches one advances the stream and widens its window, so
+//! the read-ahead grows only as it is used, and a stream that nobody follows ends with its blocks.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
@@ -27,20 +26,20 @@ const FIRST_BYTES: u64 = 2 << 20;
 const GROWTH: u64 = 3;
 /// Blocks are handed to the fetchers when this much has come together.
 const BATCH_BYTES: u64 = 12 << 20;
-/// What an entry or a chunk, and a directory, count for in the window, so that every walk ends.
+/// The window cost of an entry or chunk, and of a directory, so that every walk terminates.
 const STEP_BYTES: u64 = 256;
 const DIRECTORY_BYTES: u64 = 16 << 10;
 const SCOUTS: usize = 2;
 const DISTANT_FETCHERS: usize = 12;
 const LOCAL_FETCHERS_MAX: usize = 8;
-/// Streams that wait for a scout; further ones are not moved on.
+/// Maximum streams that wait for a planner; further ones are not advanced.
 const WAITING_MAX: usize = 64;
 
 /// The stream that has planned for a block.
 #[derive(Default)]
 pub struct Marker {
     stream: Weak<Stream>,
-    /// The stream and the block's position in it, until a reader has come by.
+    /// The stream and the block's position in it, until the block is read.
     unread: Option<(Arc<Stream>, u64)>,
 }
 
@@ -52,7 +51,7 @@ struct Stream {
     cursor: Mutex<Cursor>,
 }
 
-/// Where a scout goes on.
+/// The position from which planning continues.
 pub struct Cursor {
     /// The chunks of the current file, and the number of the next.
     ids: Arc<Vec<ChunkId>>,
@@ -70,7 +69,7 @@ impl Cursor {
         Self { ids: Arc::clone(ids), next_id, next_entry, first_end: None }
     }
 
-    /// Steps to the next entry, and returns what that counts for; `None` at the end.
+    /// Steps to the next entry, and returns its window cost; `None` at the end.
     fn step(&mut self, trees: &Trees, repository: &IndexedRepository) -> Option<u64> {
         let (dir, index) = self.next_entry.take()?;
         let Some(entry) = trees.of(&dir).ok().and_then(|tree| tree.get(index)) else {
@@ -133,7 +132,7 @@ impl Ahead {
         let Some((stream, position)) = lock(&block.marker).unread.take() else { return };
         let read = stream.read.fetch_max(position, Ordering::Relaxed).max(position);
         let window = window_bytes(read, self.window_max_bytes);
-        // Moving on in strides lets neighbouring blocks share a request.
+        // Advancing in large steps lets neighbouring blocks share a request.
         if stream.planned.load(Ordering::Relaxed) <= read + window / 4 * 3 {
             self.send(stream);
         }

@@ -1,4 +1,4 @@
-//! Errors of what is imported from. Damage that costs only a part of it is no error: it is named as a loss.
+//! Errors in the source of an import. Damage to only part of it is reported as a loss, not as an error.
 
 use std::io;
 

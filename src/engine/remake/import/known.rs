@@ -50,7 +50,7 @@ impl Known {
         self.imports.insert(identity, better);
     }
 
-    /// Notes a new import, which takes the place of any earlier one.
+    /// Records a new import, which takes the place of any earlier one.
     pub fn replace(&mut self, new: Snapshot) {
         let Some(identity) = new.imported.as_ref().map(|mark| mark.identity.clone()) else { return };
         if let Some((old, false)) = self.imports.insert(identity, (new, false))

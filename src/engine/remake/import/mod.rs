@@ -60,7 +60,7 @@ fn record(host: &str, time: Timestamp, tags: &[String], imported: Imported) -> S
     Snapshot { tags, imported: Some(imported), ..Snapshot::bare(SnapshotId([0; 16]), host, time) }
 }
 
-/// Hashes the `parts` that make a snapshot what it is. The result is stored, so it must never change.
+/// Hashes the `parts` that identify a snapshot. The result is stored, so it must never change.
 fn identity(host: &str, time: Timestamp, parts: &[&[u8]]) -> String {
     let mut hasher = blake3::Hasher::new_derive_key("lifeboat v1 imported snapshot");
     hasher.update(&time.seconds.to_le_bytes()).update(&time.nanos.to_le_bytes());

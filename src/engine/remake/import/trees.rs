@@ -1,7 +1,7 @@
 //! Writes the trees of an imported snapshot, and counts what is in them and what is lost.
 //!
-//! Neither restic nor tar records what a backup left out. So every directory says that more may belong in it,
-//! and `restore --delete` removes nothing of which no backup may have a copy.
+//! Neither restic nor tar records what a backup left out. So every directory is marked as possibly incomplete, and
+//! `restore --delete` removes no file that the backup may have excluded.
 
 use crate::backup::error::BackupError;
 use crate::base::ids::SnapshotId;

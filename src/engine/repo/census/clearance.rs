@@ -1,7 +1,7 @@
-//! The permission to delete from a repository. Only this file can make one.
+//! Permits for deleting objects from a repository. Only this module can create them.
 //!
-//! The record of a lost or unreadable snapshot may come back from another copy, and until then nobody knows
-//! which data it needs. So while there is one that nobody has given up, the census clears nothing.
+//! A lost or unreadable snapshot may be restored from another copy, and until then it is unknown which data it needs.
+//! So no prune permit is issued until every such loss has been accepted.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -35,14 +35,14 @@ pub enum Refusal {
     },
 }
 
-/// What becomes of snapshots whose standing is [`Standing::Revoked`].
+/// What to do with snapshots whose status is [`Standing::Revoked`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Revoked {
     Keep,
     Delete,
 }
 
-/// Proof that a census found every snapshot accounted for.
+/// Proof that every snapshot is accounted for, so that garbage may be deleted.
 #[derive(Clone, Debug)]
 pub struct Clearance {
     /// The keys of the snapshots that may be deleted.
@@ -73,8 +73,8 @@ impl Census {
                 .previous
         };
         let followed: HashSet<ObjectHash> = self.evidence.listed.iter().filter_map(link).collect();
-        // A record goes only if the gap that it leaves cannot be taken for a loss. Any other waits for the
-        // next collection, which names it.
+        // Delete a record only if the resulting gap in the chain cannot be mistaken for a loss. Other records wait for
+        // the next prune, which lists them as deleted.
         let may_go = |(entry, standing): &(&Listed, Standing)| match (standing, &entry.snapshot) {
             (Standing::Void, Ok(one)) => {
                 records.has_deleted(&entry.hash)
@@ -97,8 +97,8 @@ impl Census {
         Ok(Clearance { records: records.collect(), excuses: excuses.collect() })
     }
 
-    /// The ledger and the heads for the record that dooms packs. Every snapshot from before the floor that is
-    /// not in this ledger becomes void, hence the clearance.
+    /// The ledger and heads list for the epoch record that dooms packs. This needs a permit, because every snapshot
+    /// from before the epoch floor that is not in this ledger becomes void.
     pub fn next_lists(&self, _: &Clearance) -> (HashSet<SnapshotId>, Heads) {
         let epoch = &self.visibility().epoch;
         let mut heads = self.evidence.records.heads.clone().unwrap_or_else(|| Heads::begin(epoch));
@@ -108,7 +108,7 @@ impl Census {
             let counts = matches!(standing, Standing::There | Standing::Forgotten);
             match &entry.snapshot {
                 Ok(snapshot) if counts => {
-                    // The two differ on a share that ignores case.
+                    // The two names can differ on a case-insensitive share.
                     heads.see(&entry.host, snapshot.sequence);
                     heads.see(&host_for_key(&snapshot.host), snapshot.sequence);
                 }
@@ -144,24 +144,25 @@ impl Clearance {
         delete::all(client, &allowed)
     }
 
-    /// Deletes a small record after its spare copy.
+    /// Deletes a small record after its redundant copy.
     pub fn delete_with_spare(&self, client: &Client, key: &Key) -> Result<(), StoreError> {
         if self.allows(key.as_str()) { spare::delete(client, key) } else { Ok(()) }
     }
 }
 
-/// True if `key` is a snapshot, a pack or a database's log, which nothing else can stand in for.
+/// True if `key` is a snapshot, a pack or a WAL file. These cannot be recreated from other objects.
 fn is_data(key: &str) -> bool {
     ObjectKind::of(key).traits().is_data
 }
 
-/// The permission to remove one damaged or needless object, even while a snapshot is lost: what can be read
-/// of it is kept aside. It never extends to a snapshot or a pack.
+/// A permit to delete a damaged or unneeded object, even while a snapshot is lost, because its readable bytes were
+/// quarantined first. Never covers a snapshot or a pack.
 #[derive(Debug)]
 pub struct KeptAside(Vec<Key>);
 
 impl KeptAside {
-    /// Keeps `keys` aside, and adds where to `places`. They are deleted in this order.
+    /// Quarantines `keys`, and appends the locations of the copies to the last argument. The keys are later deleted in
+    /// this order.
     pub fn keep(
         repository: &Repository,
         keys: &[&Key],
@@ -179,7 +180,7 @@ impl KeptAside {
     }
 }
 
-/// The permission to hide any object in a bucket that keeps versions, where that destroys nothing.
+/// A permit to hide any object behind a delete marker. In a versioned bucket, that destroys nothing.
 #[derive(Debug)]
 pub struct Versioned<'a>(&'a Client);
 
@@ -191,20 +192,20 @@ impl<'a> Versioned<'a> {
     }
 
     pub fn hide(&self, key: &Key) -> Result<(), StoreError> {
-        // If it only looks planted because it has rotted, its spare is all that is left.
+        // Keep the redundant copy: if the object is corrupt rather than forged, that copy is the only intact one.
         delete::alone(self.0, key)
     }
 }
 
-/// The permission to empty one replica: each of its objects is on another, or is cleared garbage.
+/// A permit to empty one replica: each of its objects is on another replica, or is garbage that may be deleted.
 #[derive(Debug)]
 pub struct Redundant {
     keys: Vec<Key>,
 }
 
 impl Redundant {
-    /// Judges the objects `held` by a replica. Fails with those that would be lost with it. What is called
-    /// `garbage` counts as such only with a clearance, unless it is neither a snapshot nor a pack.
+    /// Checks the objects `held` by a replica. Fails with the keys of those that would be lost with it. Snapshots and
+    /// packs in `garbage` count as garbage only if a prune permit allows it.
     pub fn of(
         held: Vec<Key>,
         is_elsewhere: impl Fn(&Key) -> bool,
@@ -222,7 +223,7 @@ impl Redundant {
         if only_here.is_empty() { Ok(Self { keys: held }) } else { Err(only_here) }
     }
 
-    /// Deletes the objects that were judged from the `replica`, and returns their number.
+    /// Deletes the objects that were checked from the `replica`, and returns their number.
     pub fn delete(mut self, replica: &Client) -> Result<u64, StoreError> {
         // The config is deleted last, so that the remains of an interrupted run can still be recognised.
         self.keys.sort_by_key(|key| key.as_str() == CONFIG_KEY);

@@ -1,9 +1,9 @@
-//! Finds the gaps in a host's chain that show a loss.
+//! Finds gaps in a host's snapshot chain that indicate a lost snapshot.
 //!
-//! Only snapshots that no collection has seen yet are looked at: the ledger answers for the others. A gap is
-//! no loss if a collection has deleted the missing record, or if that is stored and unreadable. Chains follow
-//! hashes, but sequence numbers tell how much is missing: a snapshot that follows its machine's own last one
-//! has the next number, and any other jumps to the store's time in milliseconds.
+//! Only snapshots that no prune has seen yet are checked; the ledger covers the others. A gap is not a loss if a prune
+//! deleted the missing record, or if the record is stored but unreadable. Chains are linked by hashes, and sequence
+//! numbers show how many snapshots are missing: a snapshot that follows its own machine's last one takes the next
+//! number, and any other jumps to the store's time in milliseconds.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -14,9 +14,9 @@ use crate::repo::snapshot::{Listed, Snapshot};
 use crate::repo::validity::epoch::Epoch;
 use crate::repo::validity::heads::Heads;
 
-/// Sequence numbers from here on have jumped to a time.
+/// Sequence numbers at or above this value are derived from a timestamp.
 const JUMPED: u64 = 1_000_000_000_000;
-/// Between such numbers, a larger step is another jump and no count of snapshots.
+/// Between time-based numbers, a larger difference is another jump, not a count of snapshots.
 const STEP_MAX: u64 = 16;
 
 /// The records of one host.
@@ -24,7 +24,7 @@ struct Host<'a> {
     name: &'a str,
     listed: &'a [&'a Listed],
     evidence: &'a Evidence,
-    /// The readable snapshots that no collection has seen, with their hashes.
+    /// The readable snapshots that no prune has seen, with their hashes.
     recent: Vec<(&'a Snapshot, ObjectHash)>,
     /// True if a snapshot that the ledger names is missing.
     lacks_expected: bool,
@@ -54,7 +54,7 @@ pub(super) fn find<'a>(
     let mut unreadable: Vec<SnapshotId> =
         listed.iter().filter(|entry| entry.snapshot.is_err()).map(|entry| entry.id).collect();
     let mut gaps: Vec<Vec<&Snapshot>> = gaps.into_values().collect();
-    // A snapshot whose parent is unreadable has the first claim on it.
+    // Match an unreadable record first with the snapshot that names it as its parent.
     gaps.sort_by_key(|next| (!next[0].parent.is_some_and(|id| unreadable.contains(&id)), next[0].sequence));
     gaps.retain(|next| !host.fill(next[0], &mut unreadable));
     let mut lost: Vec<&Snapshot> = gaps.into_iter().flatten().collect();
@@ -71,7 +71,7 @@ impl Host<'_> {
         self.listed.iter().any(|entry| entry.id == *id)
     }
 
-    /// The record at which the recent snapshots begin.
+    /// The hash of the record that precedes the first recent snapshot.
     fn first_link(&self) -> Option<ObjectHash> {
         let recent: HashSet<ObjectHash> = self.recent.iter().map(|(_, hash)| *hash).collect();
         let begins =
@@ -79,9 +79,9 @@ impl Host<'_> {
         begins.min_by_key(|(one, _)| (one.time, one.id))?.0.previous
     }
 
-    /// Whether a collection has seen the record `missing`, which `next` follows: then it was deleted, or the
-    /// ledger shows its loss. Unless the collection names it, that can be so only where the recent ones
-    /// begin.
+    /// Whether a prune has seen the record `missing`, which precedes `next`. If so, it was deleted, or the ledger
+    /// reveals its loss. Unless the prune listed it as deleted, this is possible only for the predecessor of the first
+    /// recent snapshot.
     fn was_collected(&self, next: &Snapshot, missing: &ObjectHash, is_first: bool) -> bool {
         let epoch = &self.evidence.records.visibility.epoch;
         if self.evidence.records.has_deleted(missing) {
@@ -90,7 +90,7 @@ impl Host<'_> {
         if next.follows_loss || epoch.settled == 0 || !is_first {
             return false;
         }
-        // A backup follows a record that it has just listed, and a missing one only if it lists none.
+        // A backup links to a record that it has just listed. It links to a missing one only if the listing is empty.
         let doomed_in = epoch.heads.or(epoch.ledger).map_or(epoch.number, |list| list.number);
         let ran_beside = epoch.doomed.is_some() || next.epoch <= doomed_in;
         let listed_none = self.recent.len() == readable(self.listed).count();
@@ -103,7 +103,7 @@ impl Host<'_> {
             Some(from) => {
                 from > 0 && listed_none && highest >= before || self.lacks_expected && highest == before
             }
-            // Only the numbers are left to judge by, and beside a collection a jump tells nothing.
+            // Only sequence numbers are available, and a jump means nothing if a prune ran concurrently.
             None => {
                 highest == before
                     || (ran_beside || listed_none) && highest > before
@@ -112,7 +112,8 @@ impl Host<'_> {
         }
     }
 
-    /// How many snapshots before `next` are neither readable nor seen by a collection, if the numbers tell.
+    /// How many snapshots before `next` are neither readable nor seen by a prune; `None` if the sequence numbers do not
+    /// show that.
     fn width(&self, next: &Snapshot) -> Option<u64> {
         let seen = match self.heads() {
             Some(heads) => heads.highest(self.name).or(heads.is_from_the_start().then_some(0))?,
@@ -123,8 +124,8 @@ impl Host<'_> {
         (next.sequence < JUMPED || width <= STEP_MAX).then_some(width)
     }
 
-    /// Takes from `unreadable` the records that are missing before `next`. Returns false, and takes none, if
-    /// too few of them can be those.
+    /// Removes from `unreadable` the records that fill the gap before `next`. Returns false, and removes none, if too
+    /// few of them fit.
     fn fill(&self, next: &Snapshot, unreadable: &mut Vec<SnapshotId>) -> bool {
         if unreadable.is_empty() {
             return false;
@@ -139,22 +140,22 @@ impl Host<'_> {
         fitting.len() == needed
     }
 
-    /// False if the evidence speaks against the unreadable record `id` lying in the gap before `next`.
+    /// False if there is evidence that the unreadable record `id` does not belong in the gap before `next`.
     fn may_precede(&self, id: &SnapshotId, next: &Snapshot, width: Option<u64>) -> bool {
         if let Some((_, head)) = self.evidence.remembered.iter().find(|(_, head)| head.id == *id) {
             return next.previous == Some(head.hash) || width > Some(1) && head.sequence < next.sequence;
         }
         if self.evidence.records.visibility.ledger.contains(id) && self.heads().is_some() {
-            // It is older than whatever no collection has seen.
+            // The record is older than every snapshot that no prune has seen.
             return width.map_or(next.parent == Some(*id), |width| width == 0);
         }
-        // The parent is the job's snapshot before. If that is gone, it is what the gap lacks.
+        // The parent is the job's previous snapshot. If the parent is gone, it is the missing record.
         next.parent.is_none_or(|parent| self.has(&parent))
     }
 
     fn trace(&self, next: &Snapshot) -> Trace {
         let Epoch { settled, number, .. } = self.evidence.records.visibility.epoch;
-        // A witness from before the last collection may have been deleted by it; the ledger covers those.
+        // A chain tip from before the last prune may have been deleted by that prune; the ledger covers those.
         let witnesses = loss::witnessed(&self.evidence.known, self.name, &next.id).into_iter();
         let grown = witnesses.filter(|(epoch, id)| *epoch >= settled && !self.has(id)).map(|(_, id)| id);
         let followed: HashSet<ObjectHash> =

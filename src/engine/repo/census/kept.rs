@@ -1,7 +1,8 @@
-//! What must be kept, as one value: the snapshots, each job's log, and the records that say so.
+//! The set of objects that must be retained: snapshots, each job's WAL, and the records that determine this.
 //!
-//! `prune`, locks, the sweep of old versions, replicas and `recover` all go by it. It is a pure function of a
-//! census. The packs of these snapshots are found by `maintain::needs`, which has to read their trees.
+//! `prune`, object locks, the removal of old versions, replicas and `recover` all use this set. It is a pure function
+//! of the snapshot statuses. The packs of these snapshots are found by `maintain::needs`, which has to read their
+//! trees.
 
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
@@ -21,15 +22,15 @@ use crate::repo::wal::window;
 use crate::store::ObjectMeta;
 use crate::store::key::Key;
 
-/// What becomes of one object.
+/// Whether an object is still needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Need {
     Needed,
-    /// Nothing depends on it, although no rule has given it up.
+    /// Nothing depends on it, but no rule marks it for deletion.
     Optional,
-    /// It was given up on purpose, or has served its turn.
+    /// It was deliberately discarded, or is obsolete.
     Garbage,
-    /// The evidence does not tell. It stays, and nobody may call the matter settled.
+    /// The evidence is inconclusive. The object is kept, and must not be reported as resolved.
     Unknown,
 }
 
@@ -43,7 +44,7 @@ pub struct Kept {
     /// `None` while a snapshot is lost or unreadable: it could need anything.
     pub clearance: Option<Clearance>,
     pub now: Timestamp,
-    /// By key, for each stored record of a snapshot.
+    /// The need for each stored snapshot record, by key.
     records: BTreeMap<String, Need>,
     /// The snapshots whose decisions still matter.
     decided: HashSet<SnapshotId>,
@@ -94,13 +95,13 @@ impl Kept {
         }
     }
 
-    /// What will be kept once the snapshots `forgotten` are, and a collection has ended.
+    /// Updates the set to its state after `forgotten` are forgotten and a prune has finished.
     pub fn after_forgetting(&mut self, forgotten: &[SnapshotId]) {
         self.shown.retain(|one| !forgotten.contains(&one.id));
         self.returnable.clear();
     }
 
-    /// What will be kept once `snapshots` count again.
+    /// Updates the set to its state after `snapshots` are valid again.
     pub fn after_reviving(&mut self, snapshots: &[Snapshot]) {
         let ids: HashSet<SnapshotId> = snapshots.iter().map(|one| one.id).collect();
         self.returnable.retain(|one| !ids.contains(&one.id));
@@ -115,7 +116,8 @@ impl Kept {
         self.decided.extend(ids);
     }
 
-    /// Whether all that these snapshots do not need is garbage. Without any record, all may be lost.
+    /// Whether everything that these snapshots do not need is garbage. False if there are no records at all, because
+    /// all of them may be lost.
     pub fn is_complete(&self) -> bool {
         self.clearance.is_some() && !(self.records.is_empty() && self.visibility.ledger.is_empty())
     }
@@ -130,17 +132,17 @@ impl Kept {
         self.records.get(key).copied().unwrap_or(Need::Unknown)
     }
 
-    /// The decisions that say nothing any more.
+    /// The decisions that no longer have any effect.
     pub fn spent_decisions(&self) -> Vec<&Decision> {
         self.visibility.decisions.spent(&self.decided)
     }
 
-    /// The files of `logs` that no window of recovery needs.
+    /// The files of `logs` that no recovery window needs.
     pub fn expired_log(&self, logs: Vec<Log>) -> Vec<ObjectMeta> {
         let (shown, all) = (Span::all(&self.shown), Span::all(self.snapshots()));
         let mut found = Vec::new();
         for log in logs.into_iter().filter(|_| self.clearance.is_some()).map(|log| log.with_lines_of(&all)) {
-            // A forgotten backup may keep more of the log, and must never keep less.
+            // A forgotten backup may extend the retained WAL, but must never shorten it.
             let also: HashSet<_> =
                 window::expired(&log, &all, self.now).into_iter().map(|(one, _)| &one.key).collect();
             let expired = window::expired(&log, &shown, self.now).into_iter();
@@ -149,7 +151,7 @@ impl Kept {
         found
     }
 
-    /// The files of `logs` that a window of recovery is known to need.
+    /// The files of `logs` that a recovery window is known to need.
     pub fn needed_log(&self, mut logs: Vec<Log>) -> HashSet<Key> {
         let bases = Span::all(&self.shown);
         logs.retain(|log| self.clearance.is_some() && bases.iter().any(|base| base.system == log.system));
@@ -163,8 +165,8 @@ impl Kept {
         needed
     }
 
-    /// The snapshots whose locks are renewed, oldest first: those younger than `young`, and however old they
-    /// are, the protected ones, the base backups of each window of recovery, and the last good ones of each job.
+    /// The snapshots whose locks are renewed, oldest first: those younger than `young`, and, regardless of age,
+    /// protected ones, the base backups of each recovery window, and the last good ones of each job.
     pub fn to_lock(&self, young: Duration) -> Vec<Snapshot> {
         let mut all = self.shown.clone();
         twins::distinguish(all.iter_mut());
@@ -181,8 +183,8 @@ impl Kept {
     }
 }
 
-/// Of one job's snapshots, oldest first, those that stay locked even if nobody notices that it has stopped,
-/// fails, has a wrong clock, or saves what an intruder has encrypted.
+/// The snapshots of one job (given oldest first) that stay locked even if nobody notices that the job has stopped, is
+/// failing, has a wrong clock, or is backing up data that an attacker encrypted.
 fn last_good(own: &[&Snapshot], now: Timestamp) -> Vec<SnapshotId> {
     let chosen = [
         own.iter().rfind(|one| one.time <= now),

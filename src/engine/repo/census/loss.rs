@@ -1,4 +1,4 @@
-//! The traces of lost snapshots, and the form in which the repository keeps a person's acceptance of one.
+//! Evidence of lost snapshots, and the format in which the repository records that a user has accepted a loss.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use crate::repo::read::damage::KnownDamage;
 use crate::repo::snapshot::Listed;
 use crate::repo::snapshot::snapshot_key;
 
-/// Begins the note of an accepted gap that a snapshot was there: then come its epoch and its id.
+/// Prefix of an entry that records a chain tip that existed when a gap was accepted. Its epoch and id follow.
 const WITNESS: &str = "there ";
 const GAP: &str = "chain-gap";
 const HEAD: &str = "chain-head";
@@ -15,11 +15,11 @@ const HEAD: &str = "chain-head";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loss {
     pub trace: Trace,
-    /// True if a person has given the snapshot up, so that its data may be deleted.
+    /// True if a user has accepted the loss, so that the snapshot's data may be deleted.
     pub is_accepted: bool,
 }
 
-/// How a lost snapshot shows. Hosts are spelled as in keys.
+/// How a lost snapshot was detected. Host names are in the form used in object keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Trace {
     /// The ledger or a protection names it.
@@ -30,14 +30,15 @@ pub enum Trace {
         next: SnapshotId,
         /// Snapshots that were there when the gap was accepted, and are gone too.
         grown: Vec<SnapshotId>,
-        /// The host's snapshots that none follows, with their epochs. Their loss would only widen the gap.
+        /// The host's chain tips (snapshots without a successor), with their epochs. Losing one would only widen the
+        /// gap.
         ends: BTreeSet<(u64, SnapshotId)>,
     },
     /// This machine made it. The gaps before `followers` are the same loss.
     Head { host: String, id: SnapshotId, followers: Vec<SnapshotId> },
     /// Its segments say that it was about to be committed, and nothing says that this failed.
     Finished { host: String, id: SnapshotId },
-    /// Its record is back, but was missing during a collection, which has not kept its data.
+    /// Its record has reappeared, but was missing during a prune, which did not keep its data.
     Returned { host: String, id: SnapshotId },
     /// The snapshot is still there, but the decision that has protected it is not.
     Protection { id: SnapshotId },
@@ -51,7 +52,7 @@ impl Loss {
 
 impl Trace {
     pub fn is_accepted(&self, known: &KnownDamage) -> bool {
-        // A head is acknowledged on its machine, which then does not remember it.
+        // A lost head is acknowledged on its own machine, which then stops tracking it.
         !matches!(self, Trace::Head { .. })
             && known.has_accepted(&format!("{} {}", self.code(), self.object()), &self.parts())
     }
@@ -79,7 +80,7 @@ impl Trace {
         }
     }
 
-    /// What is wrong. Repositories hold these words in their acceptances, so they must not change.
+    /// Describes the problem. These strings are stored in accepted damage records, so they must not change.
     pub fn what(&self) -> String {
         match self {
             Trace::Expected { .. } => {
@@ -102,7 +103,7 @@ impl Trace {
         }
     }
 
-    /// Whether one of `others`, or an accepted head, shows the loss that a witness has found.
+    /// Whether one of `others`, or an accepted head, already reports the loss that was detected from the index.
     pub(super) fn is_shown_by(&self, others: &[Trace], listed: &[Listed], known: &KnownDamage) -> bool {
         let (Trace::Finished { id: own, .. } | Trace::Returned { id: own, .. }) = self else { return false };
         let parent_of =
@@ -115,20 +116,20 @@ impl Trace {
         others.iter().any(is_it) || known.accepted.contains_key(&format!("{HEAD} {}", self.object()))
     }
 
-    /// What an acceptance has to name to cover this loss.
+    /// The entries that an accepted damage record must contain to cover this loss.
     pub fn parts(&self) -> BTreeSet<String> {
         let grown = if let Trace::Gap { grown, .. } = self { grown.as_slice() } else { &[] };
         grown.iter().map(SnapshotId::to_string).chain([self.what()]).collect()
     }
 
-    /// What an acceptance keeps besides, so that it covers no later loss.
+    /// Further entries for the accepted damage record, which keep it from covering a later loss.
     pub fn witnesses(&self) -> Vec<String> {
         let Trace::Gap { ends, .. } = self else { return Vec::new() };
         ends.iter().map(|(epoch, id)| format!("{WITNESS}{epoch} {id}")).collect()
     }
 }
 
-/// The `ends` that the gap before `next` had whenever it was accepted.
+/// The chain tips that were recorded each time the gap before `next` was accepted.
 pub(super) fn witnessed(known: &KnownDamage, host: &str, next: &SnapshotId) -> Vec<(u64, SnapshotId)> {
     let read = |part: &String| {
         let (epoch, id) = part.strip_prefix(WITNESS)?.split_once(' ')?;

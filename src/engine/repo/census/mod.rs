@@ -1,10 +1,10 @@
-//! The one judge of snapshots: which are there, forgotten, void, revoked, unreadable or lost.
+//! Determines the status of every snapshot: visible, forgotten, void, revoked, unreadable or lost.
 //!
-//! [`Census::of`] is a pure function of the evidence; `take` gathers that. A snapshot that is gone leaves up
-//! to four traces: the ledger or a protection names it, its successor holds its hash (`gaps`), its segments
-//! announce it (`witness`), or the machine that made it remembers it. When the evidence cannot tell a
-//! collected snapshot from a lost one, it is lost: garbage is cheap. Whoever deletes from the repository needs
-//! a `clearance`, which a loss withholds.
+//! [`Census::of`] is a pure function of its inputs, which a submodule collects. A missing snapshot can be detected in
+//! four ways: the ledger or a protection names it, its successor holds its hash, its index segments announce it, or the
+//! machine that made it has a local record of it. If a pruned snapshot cannot be distinguished from a lost one, it
+//! counts as lost, because keeping garbage is cheap. Deleting from the repository requires a prune permit, which is
+//! refused while there is a loss.
 
 pub mod clearance;
 mod gaps;
@@ -32,15 +32,15 @@ use crate::repo::validity::visible::Visibility;
 pub enum Standing {
     /// Stored, readable and shown.
     There,
-    /// Hidden by a decision, which can be undone until a collection makes the snapshot void.
+    /// Hidden by a decision, which can be undone until a prune makes the snapshot void.
     Forgotten,
-    /// Given up or overtaken by a collection, for ever.
+    /// Permanently discarded or invalidated by a prune.
     Void,
-    /// Signed by a key that was removed before the snapshot was seen. A person can still vouch for it.
+    /// Signed by a key that was removed before the snapshot was seen. A user can still accept it.
     Revoked,
-    /// Stored and wanted, but what it needs is unknown.
+    /// Stored and not forgotten, but unreadable, so the data that it needs is unknown.
     Unreadable,
-    /// Gone, or gone while a collection ran, without having been given up.
+    /// Missing, or missing during a prune, without having been deliberately deleted.
     Lost,
 }
 
@@ -55,7 +55,7 @@ pub struct Evidence {
     pub witnesses: Witnesses,
     /// The stored snapshots. Listed after the records were read.
     pub listed: Vec<Listed>,
-    /// Holds the losses that a person has accepted.
+    /// Holds the losses that a user has accepted.
     pub known: KnownDamage,
 }
 
@@ -81,7 +81,7 @@ impl Census {
             traces.extend(gaps::find(host, listed, &evidence, lacks_expected));
         }
         for (host, head) in &evidence.remembered {
-            // A share that ignores case has one folder for all spellings of a name.
+            // A case-insensitive share has one folder for all spellings of a name.
             let folders = hosts.iter().filter(|(name, _)| name.eq_ignore_ascii_case(host));
             let listed: Vec<&Listed> = folders.flat_map(|(_, listed)| listed.iter().copied()).collect();
             traces.extend(lost_head(host, head, &listed, &evidence.records));
@@ -95,7 +95,7 @@ impl Census {
         Self { evidence, losses }
     }
 
-    /// Every trace of a lost snapshot, accepted or not. One snapshot may leave several.
+    /// All detected losses, accepted or not. One snapshot may appear several times.
     pub fn losses(&self) -> &[Loss] {
         &self.losses
     }
@@ -111,7 +111,7 @@ impl Census {
             .filter_map(|loss| if let Trace::Protection { id } = loss.trace { Some(id) } else { None })
     }
 
-    /// The snapshots that the `protections` witnesses have to name from now on.
+    /// The snapshots that the epoch record and the local state must list as protected from now on.
     pub fn protected(&self) -> BTreeSet<SnapshotId> {
         let Visibility { epoch, decisions, .. } = self.visibility();
         let mut all = decisions.protected(epoch.time);
@@ -119,23 +119,24 @@ impl Census {
         all.into_keys().chain(self.unprotected()).collect()
     }
 
-    /// The stored records with their standings, oldest first; unreadable ones at the end.
+    /// The stored records with their statuses, oldest first; unreadable ones at the end.
     pub fn stored(&self) -> impl Iterator<Item = (&Listed, Standing)> {
         self.evidence.listed.iter().map(|entry| (entry, self.evidence.records.of_stored(entry)))
     }
 
-    /// The readable snapshots of this standing, oldest first.
+    /// The readable snapshots with this status, oldest first.
     pub fn snapshots(&self, wanted: Standing) -> impl Iterator<Item = &Snapshot> {
         self.stored().filter(move |(_, standing)| *standing == wanted).flat_map(|(entry, _)| &entry.snapshot)
     }
 
-    /// True if no record is stored, and no collection is deleting. Any data then belongs to backups that
-    /// never finished, or all records are lost.
+    /// True if no record is stored, and no prune is deleting packs. Any data then belongs to backups that never
+    /// finished, or all records are lost.
     pub fn is_bare(&self) -> bool {
         self.evidence.listed.is_empty() && self.visibility().epoch.doomed.is_none()
     }
 
-    /// The next step towards giving up the unreadable snapshot `id`. A protection would outlast a `forget`.
+    /// The next step towards discarding the unreadable snapshot `id`. A protection must be released first, because it
+    /// overrides `forget`.
     pub fn remedy_for_unreadable(&self, id: SnapshotId) -> Remedy {
         let Visibility { epoch, decisions, .. } = self.visibility();
         if decisions.protected(epoch.time).contains_key(&id) {
@@ -145,7 +146,7 @@ impl Census {
         }
     }
 
-    /// Whether one of the last collections has given up the record with this hash.
+    /// Whether a recent prune deleted the record with this hash.
     pub fn has_deleted(&self, record: &ObjectHash) -> bool {
         self.evidence.records.has_deleted(record)
     }
@@ -154,15 +155,15 @@ impl Census {
         &self.evidence.records.visibility
     }
 
-    /// The records that were read, so that a later census need not read them again.
+    /// Returns the records that were read, so that they can be reused.
     pub fn into_listed(self) -> Vec<Listed> {
         self.evidence.listed
     }
 }
 
-/// The trace of the remembered `head`, if it is lost. `listed` holds the records of its host.
+/// Returns the evidence of loss if the locally recorded `head` is lost. `listed` holds the records of its host.
 fn lost_head(host: &str, head: &Head, listed: &[&Listed], records: &Records) -> Option<Trace> {
-    // An unreadable record has a standing of its own; a readable one with another hash is a replacement.
+    // An unreadable record has a status of its own; a readable one with another hash is a replacement.
     let is_it = |entry: &&Listed| entry.id == head.id && (entry.hash == head.hash || entry.snapshot.is_err());
     if records.of_head(host, head, listed.iter().any(is_it)) != Standing::Lost {
         return None;

@@ -1,8 +1,9 @@
-//! A second witness for protections: nothing else refers to the decision that protects a snapshot.
+//! Detects lost protections. Nothing else refers to the decision that protects a snapshot, so its loss would go
+//! unnoticed.
 //!
-//! The epoch record names the protected snapshots, and each machine remembers those that it has seen. A protection
-//! and its release both stay for as long as their snapshot does. So if no decision mentions such a snapshot, one
-//! is lost.
+//! The epoch record names the protected snapshots, and each machine remembers those that it has seen. A protection and
+//! its release both stay for as long as their snapshot does. So if no decision mentions such a snapshot, a decision has
+//! been lost.
 
 use std::collections::{BTreeSet, HashMap};
 use std::fs;
@@ -19,7 +20,7 @@ use crate::repo::validity::visible::Visibility;
 use crate::sys::file::{atomic_write, create_private_dir};
 
 const FILE: &str = "protected";
-/// How often an epoch record is tried while a collector is faster.
+/// Maximum attempts to write an epoch record when racing with a prune.
 const ATTEMPTS_MAX: u32 = 16;
 
 pub type Protections = HashMap<SnapshotId, Option<Timestamp>>;
@@ -30,7 +31,7 @@ pub(super) fn remembered(repository: &Repository) -> BTreeSet<SnapshotId> {
     text.lines().filter_map(SnapshotId::parse).collect()
 }
 
-/// Protects `snapshots` until that time, or for good, and tells the witnesses.
+/// Protects `snapshots` until a time or indefinitely, and records that locally and in the epoch record.
 pub fn protect(
     repository: &Repository,
     snapshots: &[SnapshotId],
@@ -42,13 +43,14 @@ pub fn protect(
     let mut all = remembered(repository);
     all.extend(snapshots);
     replace(repository, &all);
-    // Replicas witness for each other. Without exclusive create, a record could displace a collector's.
+    // With replicas, the other copies reveal a lost decision. Without exclusive create, our epoch record could
+    // overwrite that of a prune.
     if client.store().replicas().is_some() || !repository.config().has_exclusive_create() {
         return Ok(());
     }
     for _ in 0..ATTEMPTS_MAX {
         let newest = epoch_store::decided(client, keyring)?;
-        // The host stays, because it names the machine that may prune.
+        // Keep the previous record's host, which determines the machine that may prune.
         let mut epoch = epoch_store::successor(&newest, &newest.epoch.host, now);
         epoch.protected.extend(snapshots);
         if epoch.protected == newest.epoch.protected || epoch_store::write(client, keyring, &epoch)? {
@@ -58,7 +60,7 @@ pub fn protect(
     Err(EpochError::Restless.into())
 }
 
-/// If this fails, the next census tries again.
+/// If this fails, the next status computation tries again.
 pub(super) fn replace(repository: &Repository, snapshots: &BTreeSet<SnapshotId>) {
     let (dir, text) = (repository.history_dir(), snapshots.iter().map(|id| format!("{id}\n")));
     let text: String = text.collect();
@@ -76,8 +78,8 @@ pub(super) fn lost(
     listed.iter().filter(is_lost).map(|entry| entry.id).collect()
 }
 
-/// The snapshots that nothing may forget or replace at `now`, each with the end of that; `None` means never.
-/// A lost protection holds until it is released. It may also name snapshots that are gone.
+/// The snapshots that nothing may forget or replace at `now`, each with its expiry time; `None` means never. A lost
+/// protection holds until it is released. It may also name snapshots that are gone.
 pub fn in_force(repository: &Repository, visibility: &Visibility, now: Timestamp) -> Protections {
     let mut all = visibility.decisions.protected(now);
     all.extend(unmentioned(visibility, &remembered(repository)).into_iter().map(|id| (id, None)));

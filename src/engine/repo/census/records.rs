@@ -1,4 +1,4 @@
-//! The signed records about snapshots, and what they say of one snapshot at a time.
+//! The signed records about snapshots, and the status that they give each individual snapshot.
 
 use std::collections::HashSet;
 
@@ -16,7 +16,7 @@ use crate::store::client::Client;
 #[derive(Clone, Debug, Default)]
 pub struct Records {
     pub visibility: Visibility,
-    /// `None` if no collection has written the list, or it is lost.
+    /// `None` if no prune has written the list, or it is lost.
     pub heads: Option<Heads>,
 }
 
@@ -29,7 +29,7 @@ impl Records {
         Ok(records)
     }
 
-    /// Reads only what collections have written, which every role can read.
+    /// Reads only the records written by `prune`, which every role can read.
     pub fn read_collected(client: &Client, keyring: &Keyring) -> Result<Self, EpochError> {
         epoch_store::with_lists(client, keyring, |epoch| {
             let (ledger, heads) =
@@ -42,7 +42,7 @@ impl Records {
     /// The snapshots that must be stored: those in the ledger, and protected ones.
     pub(super) fn expected(&self) -> HashSet<SnapshotId> {
         let Visibility { epoch, ledger, decisions } = &self.visibility;
-        // A collection can only have deleted a snapshot whose protection had ended by then.
+        // A prune can only have deleted a snapshot whose protection had ended by then.
         let protected = decisions.protected(epoch.time).into_keys();
         protected.filter(|id| !decisions.is_forgotten(id)).chain(ledger.iter().copied()).collect()
     }
@@ -58,8 +58,8 @@ impl Records {
         }
     }
 
-    /// The standing of a head that this machine remembers: there, void or lost. A record that comes back
-    /// after a collection has missed it stays lost, because its data may be gone.
+    /// The status of a locally recorded head: visible, void or lost. A record that reappears after being missing during
+    /// a prune stays lost, because its data may be gone.
     pub(in crate::repo) fn of_head(&self, host: &str, head: &Head, is_stored: bool) -> Standing {
         if !self.visibility.is_void(&head.id, head.epoch) {
             return if is_stored { Standing::There } else { Standing::Lost };
@@ -69,7 +69,7 @@ impl Records {
         if is_given_up { Standing::Void } else { Standing::Lost }
     }
 
-    /// Whether a void snapshot was seen by the collection that made it void, as far as the list can tell.
+    /// Whether the prune that made this snapshot void had seen it, according to the heads list.
     pub(super) fn has_given_up(
         &self,
         host: &str,
@@ -86,9 +86,9 @@ impl Records {
         })
     }
 
-    /// Whether no collection can have deleted the record of `snapshot`, which has this `hash`.
+    /// True if no prune can have deleted the record of `snapshot`, which has this `hash`.
     pub(in crate::repo) fn would_keep(&self, snapshot: &Snapshot, hash: &ObjectHash) -> bool {
-        // A release without spares could not read a damaged record, and may have been told to forget it.
+        // A release without redundant copies could not read a damaged record, and the user may then have forgotten it.
         let was_abandoned = self.heads.as_ref().is_some_and(|heads| heads.saw_unreadable(&snapshot.id));
         self.visibility.ledger.contains(&snapshot.id)
             || !self.visibility.is_void(&snapshot.id, snapshot.epoch)
@@ -96,7 +96,8 @@ impl Records {
                 && !was_abandoned
     }
 
-    /// Whether `entry` is void although no collection has seen it: it was missing then, or came too late.
+    /// Whether `entry` is void although no prune has seen it, because it was missing at the time or was stored too
+    /// late.
     pub(in crate::repo) fn is_unseen_void(&self, entry: &Listed) -> bool {
         entry.snapshot.as_ref().is_ok_and(|one| {
             self.visibility.is_void(&one.id, one.epoch)
@@ -111,8 +112,8 @@ impl Records {
         self.heads.as_ref().is_some_and(|heads| heads.has_deleted(hash))
     }
 
-    /// Whether a collection has seen `snapshot`, and so has found no gap before it that was not accepted. The
-    /// ledger alone does not show that: removing a key adds to it too.
+    /// Whether a prune has seen `snapshot`, which implies that there was no unaccepted gap before it. The ledger alone
+    /// does not show this, because removing a key also adds to it.
     pub(super) fn has_seen(&self, host: &str, snapshot: &Snapshot, hash: &ObjectHash) -> bool {
         let (settled, Snapshot { id, sequence, epoch, .. }) = (self.visibility.epoch.settled, snapshot);
         let is_settled = *epoch < settled || settled > 0 && self.visibility.ledger.contains(id);

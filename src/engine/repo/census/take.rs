@@ -1,4 +1,4 @@
-//! Gathers the evidence for a census, and keeps its verdicts on this machine's own snapshots.
+//! Collects the inputs for the snapshot statuses, and records the results for this machine's own snapshots.
 
 use std::collections::BTreeSet;
 
@@ -15,10 +15,10 @@ use crate::repo::snapshot::{self, Listed, SnapshotError, listing, session, snaps
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 
-/// How often the evidence is gathered while it shows a different loss each time.
+/// Maximum number of passes while each one shows a different loss.
 const LOOKS_MAX: usize = 4;
 
-/// The census of the repository as it is now. Needs a maintainer's key.
+/// The current snapshot statuses. Needs a maintainer's key.
 pub fn now(repository: &Repository) -> Result<Census, SnapshotError> {
     again(repository, Vec::new())
 }
@@ -28,8 +28,8 @@ pub fn again(repository: &Repository, earlier: Vec<Listed>) -> Result<Census, Sn
     take(repository, true, || listing::list_again(repository.client(), repository.keyring(), earlier))
 }
 
-/// Like [`now`], with another way to `list` the snapshots, and without reading the index. If that shows a loss,
-/// they are listed in full.
+/// Like [`now`], but gets the snapshots from `list` and does not read the index. If that shows a loss, falls back on a
+/// full listing.
 pub(in crate::repo) fn starting_with(
     repository: &Repository,
     list: impl FnOnce() -> Result<Vec<Listed>, SnapshotError>,
@@ -45,13 +45,14 @@ fn take(
     let (client, keyring, state_dir) = (repository.client(), repository.keyring(), repository.history_dir());
     let memory = || (remembered::all(&state_dir), protections::remembered(repository));
     let signs = || if reads_index { Witnesses::read(repository) } else { Ok(Witnesses::default()) };
-    // A session that ends between the listing and the search for explanations is in neither.
+    // Read the sessions before the listing too. Otherwise one that ends between the listing and the later read would
+    // appear in neither.
     let signs_and_sessions = || {
         let signs = signs()?;
         Ok(Witnesses { explained: session::unfinished(client, keyring)?, ..signs })
     };
     let mut census = look(repository, memory(), signs, list)?;
-    // Evidence is not read at one moment: beside a collection or a backup, it may show a loss that is none.
+    // The inputs are not read atomically, so a concurrent prune or backup can cause a spurious loss.
     for _ in 1..LOOKS_MAX {
         if census.open_losses().next().is_none() {
             break;
@@ -75,7 +76,7 @@ fn take(
     Ok(census)
 }
 
-/// The census of a past state of the repository, which predates what this machine remembers.
+/// The snapshot statuses in a past state of the repository. Ignores this machine's local state, which is newer.
 pub fn past(repository: &Repository) -> Result<Census, SnapshotError> {
     look(
         repository,
@@ -85,8 +86,8 @@ pub fn past(repository: &Repository) -> Result<Census, SnapshotError> {
     )
 }
 
-/// The census of a view of all versions, with the records of an `earlier` one. Its index is no witness, because
-/// it has the segments of sessions that were cleared away.
+/// The snapshot statuses in a view of all object versions, reusing the records of an `earlier` listing. Ignores the
+/// index, because this view includes segments of sessions that were cleaned up.
 pub fn of_view(repository: &Repository, earlier: Vec<Listed>) -> Result<Census, SnapshotError> {
     look(
         repository,
@@ -109,15 +110,15 @@ fn look(
     witnesses.explain(repository, &records, &listed).map_err(SnapshotError::Store)?;
     let evidence = Evidence { remembered, protected, records, witnesses, listed, ..Evidence::default() };
     let census = Census::of(evidence);
-    // Acceptances only matter if something is lost.
+    // Accepted damage only matters if something is lost.
     if census.losses.is_empty() {
         return Ok(census);
     }
     Ok(Census::of(Evidence { known: damage::load(repository), ..census.evidence }))
 }
 
-/// The keys of the lost snapshots that this machine made: the part of the census that any key can take, at
-/// one request for each host. A head that the store cannot be asked about does not count as missing.
+/// The keys of the lost snapshots that this machine made. Works with any role, and costs one request per host. A head
+/// does not count as missing if the request for it fails.
 pub fn lost_heads(repository: &Repository) -> Vec<String> {
     let (client, state_dir) = (repository.client(), repository.history_dir());
     let is_stored = |host: &str, head: &Head| {

@@ -1,10 +1,10 @@
-//! A second witness for the snapshots that no listing shows and no collection has seen: their segments.
+//! Uses index segments to detect lost snapshots that are neither listed nor known to a prune.
 //!
-//! A listing can be short without an error, and nothing else refers to a host's newest snapshot. But a session
-//! marks its last segment before it commits. If the snapshot of such a session is not listed, something has to
-//! explain that: a decision, or a record of the session, which an unfinished or failed one leaves.
+//! A listing can be silently incomplete, and nothing else refers to a host's newest snapshot. But a session marks its
+//! last segment before it commits. If the snapshot of such a session is not listed, something has to explain that: a
+//! decision, or a record of the session, which an unfinished or failed one leaves.
 //!
-//! Earlier releases mark nothing. Their segments count as witnesses only for a host that has no snapshot at all.
+//! Earlier releases mark nothing. Their segments count as evidence only for a host that has no snapshot at all.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -34,7 +34,7 @@ use crate::store::kind::ObjectKind;
 use crate::store::refetch::{Unread, get_verified};
 use crate::sys::parallel;
 
-/// The cache file with the headers: a segment never changes.
+/// The cache file for segment headers. Segments are immutable, so entries stay valid.
 const FILE: &str = "segment-headers";
 /// Larger segments are read one by one, so that memory stays bounded.
 const SMALL_BYTES: u64 = 1 << 20;
@@ -44,7 +44,7 @@ const READERS: usize = 16;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sign {
     pub session: SnapshotId,
-    /// As in keys.
+    /// In the form used in object keys.
     pub host: String,
     /// The epoch of a session that has marked its last segment; `None` for one of an earlier release.
     pub epoch: Option<u64>,
@@ -59,12 +59,12 @@ pub struct Witnesses {
     pub explained: HashMap<SnapshotId, String>,
     /// The hosts that have a note.
     pub stated: HashSet<String>,
-    /// When the last collection began to list the snapshots for its ledger; read only if it matters.
+    /// When the last prune began to list the snapshots for its ledger; read only if it matters.
     pub listed_at: Option<Timestamp>,
 }
 
 impl Witnesses {
-    /// Reads the signs in the index. Call before listing the snapshots.
+    /// Reads the commit markers in the index. Call before listing the snapshots.
     pub(super) fn read(repository: &Repository) -> Result<Self, StoreError> {
         let listed = repository.client().list(ObjectKind::Segment.prefix())?;
         let mut known: BTreeMap<String, Option<Sign>> = cached(repository, FILE);
@@ -89,7 +89,8 @@ impl Witnesses {
         Ok(Self { signs: known.into_values().flatten().collect(), ..Self::default() })
     }
 
-    /// Reads what may explain the signs and the void records that `listed` leaves open.
+    /// Reads the sessions and host notes that may explain markers without a listed snapshot, and void records that no
+    /// prune has seen.
     pub(super) fn explain(
         &mut self,
         repository: &Repository,
@@ -113,7 +114,8 @@ impl Witnesses {
         Ok(())
     }
 
-    /// The signs of sessions whose snapshot is not listed, was not given up, and has not been judged before.
+    /// The markers of sessions whose snapshot is not listed, was not discarded, and was not covered by an earlier
+    /// prune.
     pub(super) fn open(&self, records: &Records, listed: &[Listed]) -> Vec<&Sign> {
         let (epoch, heads) = (&records.visibility.epoch, records.heads.as_ref());
         let ids: HashSet<SnapshotId> = listed.iter().map(|entry| entry.id).collect();
@@ -133,7 +135,7 @@ impl Witnesses {
         self.signs.iter().filter(is_open).collect()
     }
 
-    /// The losses that only these witnesses show.
+    /// The losses that only the index reveals.
     pub(super) fn traces(&self, records: &Records, listed: &[Listed]) -> Vec<Trace> {
         let is_unexplained = |id: &SnapshotId| !self.explained.contains_key(id);
         let mut open = self.open(records, listed);
@@ -141,7 +143,7 @@ impl Witnesses {
         open.retain(|sign| sign.epoch.is_some() || sign.is_writer || self.stated.contains(&sign.host));
         let unlisted = open.iter().filter(|sign| is_unexplained(&sign.session));
         let unlisted: BTreeSet<_> = unlisted.map(|sign| (sign.host.clone(), sign.session)).collect();
-        // A backup that was overtaken has finished after the collection's listing, and was never acknowledged.
+        // A backup that a prune invalidated finished after the prune's listing, and never reported success.
         let was_missed = |entry: &&Listed| {
             let finished = entry.snapshot.as_ref().ok().map(|one| one.finished);
             records.is_unseen_void(entry)
@@ -154,7 +156,8 @@ impl Witnesses {
     }
 }
 
-/// What the segment `key` is a sign of, if anything. `None` if it cannot be read, which others report.
+/// The commit marker in the segment `key`, if any. The outer `None` means that the segment is unreadable, which is
+/// reported elsewhere.
 fn read_sign(repository: &Repository, key: &Key) -> Result<Option<Option<Sign>>, StoreError> {
     let keyring = repository.keyring();
     let decode = |object: &Bytes| {

@@ -1,4 +1,4 @@
-//! The label in the config of a disk that takes turns with others; see `repo::rotation`.
+//! The label in the config of a rotating disk; see `repo::rotation`.
 
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +20,7 @@ pub struct DiskId(pub [u8; 8]);
 hex_id!(DiskId, 8, "no id of a disk (16 hexadecimal digits)");
 
 impl DiskId {
-    /// Ends the names of this machine's files about the disk. Those about a store without a label keep their names.
+    /// The suffix for this machine's local files about the disk. Empty for a store without a label.
     pub fn suffix(self) -> String {
         if self == Self::default() { String::new() } else { format!("-{self}") }
     }

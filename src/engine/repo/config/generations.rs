@@ -73,11 +73,12 @@ fn decode(body: &[u8], signer: &PublicKey) -> Option<Vec<Generation>> {
     Some(serde_json::from_slice::<Body>(line).ok()?.generations)
 }
 
-/// The generations of this `number` that were published once, and that a bucket now hides.
+/// The generations of this `number` that were published once, and that are now behind a delete marker in a versioned
+/// bucket.
 pub fn hidden(client: &Client, signer: &PublicKey, number: u32) -> Result<Vec<Generation>, StoreError> {
     let (key, mut found) = (key_of(number)?, Vec::new());
     let Some(vault) = client.store().vault() else { return Ok(found) };
-    // Credentials that cannot look back could not bring it back either.
+    // Credentials that cannot list old versions could not recover them either.
     for version in client.finish(vault.versions(key.as_str())).unwrap_or_default() {
         let body = client.finish(vault.get_version(&key, &version.id, limits::CONFIG_MAX_BYTES)).ok();
         found.extend(body.filter(|_| !version.is_marker).and_then(|body| decode(&body, signer)?.pop()));

@@ -1,8 +1,8 @@
-//! Tells whether a place holds a Lifeboat repository and which, or one of another backup program.
+//! Detects whether a store holds a Lifeboat repository (and which one), or a repository of another backup program.
 //!
-//! Everything that would create, open, repair or fill a repository asks here first. restic and borg have an
-//! object named `config` too, and restic has `keys/`, `index/` and `snapshots/`, so a config that cannot be
-//! read proves nothing: a place is a damaged repository only if something in it has Lifeboat's own form.
+//! Everything that would create, open, repair or fill a repository calls this first. restic and borg have an object
+//! named `config` too, and restic has `keys/`, `index/` and `snapshots/`, so a config that cannot be read proves
+//! nothing: a store counts as a damaged repository only if one of its objects has Lifeboat's format.
 
 use std::fmt;
 
@@ -44,10 +44,10 @@ impl fmt::Display for Program {
     }
 }
 
-/// What a place holds.
+/// What a store holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Site {
-    /// This repository, by its config or the spare copy.
+    /// This repository, identified by its config or the redundant copy.
     Repository(RepositoryId),
     /// A repository without a config that this release can read; `folder` is the first that has objects.
     Remains { folder: &'static str, objects: usize },
@@ -72,7 +72,7 @@ pub fn recognise(client: &Client, store: &dyn Store) -> Result<Site, StoreError>
     let keys = place.names(KEYS_PREFIX)?;
     // Lifeboat's names are half as long as restic's.
     let remains = place.remains(|name| hex::decode::<16>(name).is_some())?;
-    // A spare copy and key slots alone do not make another program's config a damaged one.
+    // A redundant copy and key slots alone are not enough to treat another program's config as a damaged one of ours.
     if let Some(program) = place.program(config.as_ref(), &keys)?.filter(|_| remains.is_none()) {
         return Ok(Site::Foreign(program));
     }
@@ -98,7 +98,7 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// A small object; `None` if there is none, and empty if its bytes cannot be had.
+    /// A small object; `None` if there is none, and empty if it cannot be read.
     fn read(&self, key: &Key) -> Result<Option<Bytes>, StoreError> {
         match self.client.finish(self.store.get_bounded(key, 2 * limits::CONFIG_MAX_BYTES)) {
             Ok(body) => Ok(Some(body)),
@@ -115,7 +115,7 @@ impl Reader<'_> {
         Ok(listed.iter().map(|meta| meta.key.split().1.to_owned()).collect())
     }
 
-    /// Snapshots, segments or packs whose names count.
+    /// Looks for snapshots, segments or packs whose names match the predicate.
     fn remains(&self, counts: fn(&str) -> bool) -> Result<Option<Site>, StoreError> {
         for folder in [ObjectKind::Snapshot.prefix(), ObjectKind::Segment.prefix(), ObjectKind::Pack.prefix()]
         {
@@ -135,7 +135,7 @@ impl Reader<'_> {
             return Ok(Some(Program::Borg));
         }
         for (name, program) in MARKS {
-            // A writer's credentials may not look at such names.
+            // A writer's credentials may not be allowed to read such keys.
             if self.client.finish(self.store.stat(&Key::new(name)?)).is_ok() {
                 return Ok(Some(program));
             }

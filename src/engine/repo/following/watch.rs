@@ -1,6 +1,7 @@
-//! Looks for new and forgotten snapshots, for a reader that runs for long.
+//! Polls for new and forgotten snapshots on behalf of a long-running reader.
 //!
-//! Of a long history, only the hosts that somebody has *opened* are read whole. The list abridges the others.
+//! With a long history, only the hosts that a user has opened are read completely. For the others, the list has only
+//! the newest snapshots.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -20,7 +21,7 @@ use crate::store::kind::ObjectKind;
 use crate::sys::clock::SystemClock;
 use crate::sys::parallel::{self, lock};
 
-/// Each further host has the earlier ones read again, so whoever opens more than these gets all.
+/// Opening another host rereads the earlier ones, so beyond this number all hosts are read.
 const OPENED_MAX: usize = 8;
 
 pub struct SnapshotWatch {
@@ -29,7 +30,7 @@ pub struct SnapshotWatch {
     repository: Repository,
     /// `None` if all is read.
     wanted: Mutex<Option<Wanted>>,
-    /// Locked for a whole look, so that an older list never replaces a newer one.
+    /// Locked for a whole poll, so that an older list never replaces a newer one.
     last: Mutex<Last>,
 }
 
@@ -38,22 +39,22 @@ pub struct SnapshotWatch {
 struct Last {
     wanted: Option<Wanted>,
     names: Option<BTreeSet<String>>,
-    /// The hosts that it has whole.
+    /// The hosts whose snapshots were all read.
     whole: BTreeSet<String>,
-    /// False if it only outlines the others.
+    /// False if the other hosts may have newer snapshots than those listed.
     has_newest: bool,
 }
 
 impl SnapshotWatch {
     pub fn new(source: Arc<Source>, wanted: Wanted) -> Self {
         let repository = source.repository().remembering();
-        // The first look reports a failure.
+        // The first poll reports a failure.
         let collected = Visibility::read_collected(repository.client(), repository.keyring());
         let is_long = collected.is_ok_and(|visibility| visibility.ledger.len() >= LONG);
         Self { repository, source, wanted: Mutex::new(is_long.then_some(wanted)), last: Mutex::default() }
     }
 
-    /// Makes later looks give `more` too.
+    /// Adds `more` to the selection for later polls.
     pub fn open(&self, more: Wanted) {
         let mut all = lock(&self.wanted);
         if let Some(wanted) = &mut *all {
@@ -63,7 +64,7 @@ impl SnapshotWatch {
         all.take_if(|wanted| wanted.hosts.len() > OPENED_MAX);
     }
 
-    /// Gives the snapshots to `take`, unless they are those that it has last accepted.
+    /// Passes the snapshot list to `take`, unless it is unchanged since the last successful call.
     pub fn look(&self, take: impl FnOnce(SnapshotList) -> Result<(), Unread>) -> Result<(), Unread> {
         let (client, mut last) = (self.repository.client(), lock(&self.last));
         let unread = |error: SnapshotError| Unread::new(error.kind(), chain(&error));
@@ -90,7 +91,7 @@ impl SnapshotWatch {
         Ok(())
     }
 
-    /// The objects and hosts whose coming or going changes the list.
+    /// The objects and hosts whose addition or removal changes the list.
     fn names(
         &self,
         wanted: Option<&Wanted>,

@@ -1,11 +1,12 @@
-//! A cache of what the census and the roster need of each snapshot, so that a record is fetched only once.
+//! Caches the fields of each snapshot that the status computation and the host list need, so that a record is fetched
+//! only once.
 //!
-//! A record is believed for as long as the listing shows it with the same size and time. Damage that changes
-//! neither is for `check` to find.
+//! A cached record is trusted as long as the listing shows the same size and time. `check` finds damage that changes
+//! neither.
 //!
-//! A bucket lists a thousand objects a round trip, one page after the other. Where that is slower, the
-//! folders of the known hosts are listed side by side instead. A host that has neither a key of its own nor
-//! a statement is then found by the whole listing, which is still made once a day.
+//! A bucket lists 1,000 objects per round trip, sequentially. If it is faster, the folders of the known hosts are
+//! listed in parallel instead. A host that has neither its own key nor a host report is then only found by the full
+//! listing, which still runs once a day.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -48,7 +49,7 @@ struct Row(
     (u64, Option<ObjectHash>, Option<SnapshotId>, u64),
     /// `time`, `finished`, `faults`, the length of all files.
     (Timestamp, Timestamp, u64, u64),
-    /// The machine's `sequence`, and the count of its tally.
+    /// The machine's `sequence`, and its backup count.
     (Option<u64>, u64),
 );
 
@@ -56,7 +57,7 @@ struct Row(
 pub(super) struct Briefs {
     /// When all of `snapshots/` was last listed.
     listed_whole: Timestamp,
-    /// By the host's name in keys.
+    /// Keyed by the host name as it appears in object keys.
     hosts: BTreeMap<String, Vec<(Shared, Vec<Row>)>>,
     #[serde(skip)]
     stamps: HashMap<SnapshotId, Stamp>,

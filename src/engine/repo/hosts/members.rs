@@ -1,7 +1,7 @@
 //! What the notes and the key slots say of each host.
 //!
-//! A host whose key was removed raises no alarm, so that needs proof: a signed removal or a revocation. A
-//! slot that is merely missing leaves its host on the roster.
+//! A host whose key was removed raises no alarm, so that needs proof: a signed removal or a revocation. A slot that is
+//! merely missing leaves its host in the host list.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -35,7 +35,7 @@ pub struct Member {
     pub key_since: Option<Timestamp>,
     /// True if its own key was removed, and it has no other.
     pub is_key_removed: bool,
-    /// When it last made a statement.
+    /// When it last wrote a host report.
     pub stated: Option<Timestamp>,
     pub duties: Vec<Duty>,
     /// The last decision about the host, and about each of its jobs.
@@ -46,9 +46,9 @@ pub struct Member {
 #[derive(Debug, Default)]
 pub struct Notes {
     pub valid: Vec<Note>,
-    /// Objects that say nothing.
+    /// Objects that are damaged or not authorised.
     pub invalid: Vec<Key>,
-    /// How many the store lists, and does not hand out.
+    /// The number of notes that are listed but cannot be fetched.
     pub unread: usize,
     /// All their keys.
     pub listed: Vec<Key>,
@@ -86,8 +86,8 @@ impl Notes {
     }
 }
 
-/// Signs anew the marks in force that one of the keys `leaving` has signed, so that they outlive those keys.
-/// Returns them with their hosts.
+/// Re-signs the current directives that were signed by one of the `leaving` keys, so that they stay valid after those
+/// keys are revoked. Returns them with their hosts.
 pub fn adopt_marks(
     repository: &Repository,
     leaving: &HashSet<PublicKey>,
@@ -124,8 +124,8 @@ pub fn follow_renames(
         let Some(new) = snapshot.renamed_to.take() else { continue };
         snapshot.host = new;
         if let Some(machine) = &mut snapshot.machine {
-            // A person has said that this is no other machine. But each name has counted by itself, and
-            // numbers are compared only if `since` is the same.
+            // The user has declared this to be the same machine. But each host name has its own sequence numbers, and
+            // numbers are compared only if `since` is equal, so change it.
             (machine.name, machine.tally) = (None, None);
             machine.since.seconds -= 1;
         }
@@ -157,8 +157,8 @@ pub fn note_renames(
     Ok(())
 }
 
-/// Gives `target` the notes of `source` about these `hosts`, so that copies of their snapshots are judged
-/// like the originals. A later decision in `target` stays. Returns false if one cannot be read.
+/// Gives `target` the notes of `source` about these `hosts`, so that copies of their snapshots are evaluated like the
+/// originals. A later decision in `target` stays. Returns false if one cannot be read.
 pub fn copy_notes(
     (source, target): (&Repository, &Repository),
     hosts: &BTreeSet<&str>,
@@ -190,7 +190,7 @@ pub fn copy_notes(
 struct Slots {
     /// With the certificate, if it is a writer's and can be read.
     present: BTreeMap<String, Option<Certificate>>,
-    /// Those that a valid record calls removed.
+    /// Those with a valid removal record.
     removed: BTreeSet<String>,
 }
 
@@ -228,7 +228,7 @@ impl Slots {
         Ok(slots)
     }
 
-    /// Whether `host` has lost its own key, `signer`, on purpose. A key that many hosts share is nobody's own.
+    /// Whether `host` had its own key, `signer`, deliberately removed. A key shared by many hosts does not count.
     fn has_removed(&self, host: &str, signer: &Certificate, revoked: &BTreeSet<PublicKey>) -> bool {
         let is_its = |slot: &String| {
             SlotName::parse(slot).is_some_and(|name| name.role == signer.role && name.label == signer.label)

@@ -1,10 +1,10 @@
 //! The hosts of a repository, as their notes, their keys and their snapshots show them.
 //!
-//! - `notes`: what a host says of itself, and what a maintainer has decided about it
+//! - `notes`: each host's own reports, and maintainers' directives about it
 //! - `members`: the notes and keys of all hosts
-//! - `briefs`: a cache of what matters of each snapshot
+//! - `briefs`: a cache of the relevant fields of each snapshot
 //!
-//! [`overview`] reads all three. Whether a host is overdue is judged on a higher floor.
+//! [`overview`] reads all three. Whether a host is overdue is decided in a higher layer.
 
 mod briefs;
 pub mod members;
@@ -59,8 +59,8 @@ impl HostsError {
 
 #[derive(Debug)]
 pub struct Overview {
-    /// The snapshots that count, oldest first. Only good for judging their age: those from the cache have
-    /// neither tree nor sources.
+    /// The visible snapshots, oldest first. Only suitable for checking their age: those from the cache have neither
+    /// tree nor sources.
     pub snapshots: Vec<Snapshot>,
     /// Every host with a writer's key, a note or a snapshot, by name.
     pub members: Vec<Member>,
@@ -74,7 +74,7 @@ pub fn overview(repository: &Repository, now: Timestamp) -> Result<Overview, Hos
     let (roll, mut briefs) =
         repository.client().beside(|| Roll::read(repository), || Briefs::load(repository));
     let roll = roll?;
-    // This census must not get out: a clearance for deleting may not rest on a cache.
+    // These statuses must not be returned: a prune permit must never be based on cached data.
     let census = take::starting_with(repository, || briefs.list(repository, roll.hosts(), now))?;
     let has_loss = census.open_losses().next().is_some();
     let revoked = census.visibility().epoch.revoked.clone();
@@ -92,7 +92,8 @@ pub fn is_cached(repository: &Repository) -> bool {
     repository.cache_dir().join(briefs::FILE).exists()
 }
 
-/// Like [`overview`], from `snapshots` that were read already. It takes no census, and so sees no loss.
+/// Like [`overview`], from `snapshots` that were read already. It does not compute snapshot statuses, so it detects no
+/// losses.
 pub fn overview_of(repository: &Repository, snapshots: Vec<Snapshot>) -> Result<Overview, HostsError> {
     let revoked = epoch_store::newest_intact(repository.client(), repository.keyring())?.revoked;
     Ok(Overview {

@@ -1,12 +1,12 @@
 //! Notes about hosts: `hosts/<host>/<8 digits>-<16 hex>`, signed and sealed like evidence.
 //!
-//! A host *states* its jobs, their objectives and their troubles. Snapshots tell of successes, so a healthy
-//! host writes a statement only when its configuration changes. A maintainer *marks* a host or a job as
-//! retired or paused. The signature decides what a note may say, wherever it lies: a writer speaks only for
-//! its own host, and never marks.
+//! A host writes *reports* of its jobs, their objectives and their failures. Snapshots already show successes, so a
+//! healthy host writes a report only when its configuration changes. A maintainer writes *directives* that retire or
+//! pause a host or a job. The signer determines what a note may contain, regardless of its key: a writer can only
+//! report on its own host, and cannot issue directives.
 //!
-//! Nothing is overwritten. Of each job the note with the highest number counts, whatever the clocks say, and
-//! `prune` deletes the others.
+//! Nothing is overwritten. For each job, the note with the highest number applies regardless of timestamps, and `prune`
+//! deletes the others.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -29,7 +29,7 @@ use crate::store::key::Key;
 use crate::sys::parallel;
 
 const NUMBER_MAX: u64 = 99_999_999;
-/// Bounds on what a statement makes its readers keep and show.
+/// Limits on how much of a host report readers keep and display.
 const JOBS_MAX: usize = 1000;
 const TEXT_MAX_CHARS: usize = 500;
 
@@ -40,10 +40,10 @@ pub enum Body {
         jobs: Vec<Duty>,
     },
     Mark(Mark),
-    /// A mark with a `machine`. Earlier releases must not take it for one about the whole host.
+    /// A directive for one `machine`. Earlier releases must not mistake it for one about the whole host.
     #[serde(rename = "machine-mark")]
     MachineMark(Mark),
-    /// Written by a later release. It is kept, and says nothing.
+    /// Written by a later release. It is kept, but ignored.
     #[serde(other)]
     Unknown,
 }
@@ -53,7 +53,7 @@ pub enum Body {
 #[serde(default)]
 pub struct Duty {
     pub name: String,
-    /// When the job was first stated.
+    /// When the job was first reported.
     pub since: Option<Timestamp>,
     pub rpo_seconds: Option<u64>,
     pub rto_seconds: Option<u64>,
@@ -98,7 +98,7 @@ pub struct Mark {
     /// The identity of the one machine that is meant, if several share the host's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine: Option<String>,
-    /// For a retirement: the name under which the host goes on.
+    /// For a retirement: the name under which the host continues.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renamed_to: Option<String>,
 }
@@ -108,7 +108,7 @@ impl Mark {
         Self { deed, job: None, time, until: None, reason: None, machine: None, renamed_to: None }
     }
 
-    /// What it is about. Of each subject, the last mark counts.
+    /// The machine and job that it applies to. For each subject, the latest directive wins.
     pub fn subject(&self) -> (Option<&str>, Option<&str>) {
         (self.machine.as_deref(), self.job.as_deref())
     }
@@ -196,9 +196,9 @@ pub fn write(
 #[derive(Debug, Default)]
 pub struct Read {
     pub notes: Vec<Note>,
-    /// Objects that are damaged, or say what their signer may not say, with the reason.
+    /// Objects that are damaged, or whose signer is not authorised, with the reason.
     pub invalid: Vec<(Key, String)>,
-    /// Why others cannot be read, which may well be intact.
+    /// Errors for notes that could not be fetched, and may be intact.
     pub unread: Vec<String>,
 }
 
@@ -236,7 +236,7 @@ fn read_one(client: &Client, keyring: &Keyring, key: &Key) -> Result<Note, Evide
     Ok(Note { key, host, number, time: found.record.time, signer: found.signer, body })
 }
 
-/// Splits `notes` into those that still have the last word on something, newest first, and the spent ones.
+/// Splits `notes` into those that are still in effect, newest first, and the obsolete ones.
 pub fn current<'a>(notes: &'a [Note], revoked: &BTreeSet<PublicKey>) -> (Vec<&'a Note>, Vec<&'a Note>) {
     let mut notes: Vec<&Note> = notes.iter().collect();
     notes.sort_by_key(|note| std::cmp::Reverse((note.number, note.time, note.key.clone())));

@@ -36,8 +36,8 @@ pub struct Certificate {
     /// Keys in the same group rely on each other's packs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
-    /// The slot's own recipient, to which later generations of the repository's keys are sealed. Early slots
-    /// have none: see `early`.
+    /// The slot's own recipient, to which later generations of the repository's keys are sealed. Legacy slots have
+    /// none: see `early`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipient: Option<Recipient>,
     pub created: Timestamp,
@@ -49,7 +49,7 @@ impl Certificate {
         self.host == ANY_HOST || self.host == host
     }
 
-    /// This key's identity in the index, including the circle of keys that rely on its packs.
+    /// This key's identity in the index, including the trust group of keys that rely on its packs.
     pub fn publisher(&self) -> Publisher {
         let circle = match (self.role, &self.group) {
             (Role::Restorer, _) => Circle::ALL,

@@ -29,7 +29,7 @@ pub struct Keyring {
     /// The slot's contents; certificate and role were verified.
     contents: Contents,
     statement: Certificate,
-    /// The public halves of `config`, which may have later generations than the slot.
+    /// The public keys of `config`, which may have later generations than the slot.
     public: PublicHalves,
     signing: SigningKey,
     root: Option<SigningKey>,
@@ -108,7 +108,7 @@ impl Keyring {
         self.public.id
     }
 
-    /// The root key's public half, which verifies certificates.
+    /// The public root key, which verifies certificates.
     pub fn signer(&self) -> &PublicKey {
         &self.public.signer
     }
@@ -148,8 +148,7 @@ impl Keyring {
         &self.signing
     }
 
-    /// The certificate of the slot's signing key, to be included in everything that it signs.
-    /// What the certificate says.
+    /// The verified contents of the certificate of the slot's signing key.
     pub fn statement(&self) -> &Certificate {
         &self.statement
     }

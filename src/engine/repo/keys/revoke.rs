@@ -18,7 +18,7 @@ use crate::repo::validity::epoch::{Epoch, Step};
 use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::store::client::Client;
 
-/// Maximum attempts to write a record when racing with a collector.
+/// Maximum attempts to write a record when racing with a prune.
 const ATTEMPTS_MAX: usize = 16;
 
 #[derive(Debug, thiserror::Error)]
@@ -28,7 +28,7 @@ pub enum RevokeError {
     /// The snapshots signed by the keys cannot be determined.
     #[error(transparent)]
     Snapshots(#[from] SnapshotError),
-    /// A collection is running, and the store lacks the exclusive create needed to race with it.
+    /// A prune is running, and the store lacks the exclusive create needed to race with it.
     #[error(
         "{machine} is collecting garbage, and the store cannot coordinate two machines; run `lifeboat prune` \
          there, and try again when it has finished"
@@ -93,8 +93,8 @@ pub fn revoke(
     Err(EpochError::Restless.into())
 }
 
-/// Accepts snapshots signed by a removed key, once the user vouches for them: they may have been unreadable
-/// or on an offline replica when the key was removed. Snapshots from before the `settled` epoch stay void.
+/// Accepts snapshots signed by a removed key, at the user's request: they may have been unreadable or on an offline
+/// replica when the key was removed. Snapshots from before the `settled` epoch stay void.
 pub fn admit(
     repository: &Repository,
     snapshots: &[&Snapshot],

@@ -1,8 +1,7 @@
-//! The one table of what each role needs in a store. `store policy` prints it as an IAM policy, and
-//! `serve` enforces it.
+//! The store permissions that each role needs. `store policy` prints it as an IAM policy, and `serve` enforces it.
 //!
-//! The layout makes least privilege possible. A writer can create packs, segments, and its own host's
-//! snapshots, sessions and statements, but never overwrite an object. It can delete only its own sessions.
+//! The layout makes least privilege possible. A writer can create packs, segments, and its own host's snapshots,
+//! sessions and host reports, but never overwrite an object. It can delete only its own sessions.
 
 use crate::base::role::Role;
 use crate::base::role::Role::{Maintainer, Restorer, Writer};
@@ -70,7 +69,7 @@ fn rights(kind: ObjectKind) -> &'static [Right] {
         ObjectKind::Log => &[(Writer, "Read", "*"), (Writer, "Add", "*"), ADD, COLLECT],
         ObjectKind::Aside => &[ADD, (Restorer, "KeepAside", "*"), (Restorer, "RemoveKeys", "keys/*")],
         ObjectKind::Barrier => &[(Maintainer, "Add", "state")],
-        // A writer's rights follow from those to the objects; see `grants`.
+        // A writer's permissions for sidecars are derived from those for the objects; see `grants`.
         ObjectKind::Parity => &[ADD, COLLECT, VOUCH],
         ObjectKind::EarlyClaim => &[],
         // Its prefix is empty, so these cover every kind.
@@ -84,7 +83,7 @@ fn rights(kind: ObjectKind) -> &'static [Right] {
     }
 }
 
-/// The rights of `role`; `host` matters only for a writer.
+/// The permissions of `role`; `host` matters only for a writer.
 pub fn grants(role: Role, host: &str) -> Vec<Grant> {
     let host = host_for_key(host);
     let grant = |&(_, name, act): &(Role, &'static str, Act)| {

@@ -64,7 +64,8 @@ pub fn rotate(
     Ok(Rotated { generation: number, slots: holders.into_iter().map(|(slot, _)| slot).collect() })
 }
 
-/// Fails if this slot was given a generation `number` before: a second one would lock out what that has sealed.
+/// Fails if this slot has received keys for generation `number` before. Reusing the number would make the data
+/// encrypted with those keys unreadable.
 fn refuse_second(client: &Client, keyring: &Keyring, number: u32) -> Result<(), SlotError> {
     for generation in generations::hidden(client, keyring.signer(), number).map_err(store_error)? {
         let key = renewal_key(keyring.origin(), &generation)?;
@@ -94,7 +95,7 @@ fn holders(
     if too_old.is_empty() { Ok(holders) } else { Err(SlotError::Early { slots: too_old }) }
 }
 
-/// Whether `slot` lacks the keys of the last rotation. One that was made after it has them inside.
+/// Whether `slot` lacks the keys of the last rotation. A slot created after the rotation already contains them.
 pub fn has_missed(
     client: &Client,
     public: &PublicHalves,
@@ -107,7 +108,7 @@ pub fn has_missed(
             .is_ok_and(|key| client.stat(&key).is_err_and(|error| error.is_not_found()))
 }
 
-/// Gives `slot` the newest keys, unless it has them: a rotation passes over a slot that is missing.
+/// Gives `slot` the newest keys, unless it has them: a rotation skips a slot that is missing.
 pub fn catch_up(
     client: &Client,
     public: &PublicHalves,

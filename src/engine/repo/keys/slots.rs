@@ -90,7 +90,7 @@ pub fn slot_name(key: &str) -> Option<&str> {
     key.strip_prefix(KEYS_PREFIX)?.strip_suffix(SUFFIX)
 }
 
-/// Whether `key`, which has only its spare copy in `listed`, belongs to a deliberately removed slot. The last
+/// Whether `key`, which has only its redundant copy in `listed`, belongs to a deliberately removed slot. The last
 /// restorer slot cannot be removed, so if no restorer slot is left, the slot is assumed lost instead.
 pub fn is_removed(key: &str, listed: &HashSet<&str>) -> bool {
     let is_gone = owner_of(key).is_some_and(|slot| !listed.contains(&*name_of(slot)));
@@ -143,8 +143,8 @@ pub fn create_slot(
     write_slot(client, &contents, recipient, prompts)
 }
 
-/// Like [`create_slot`], for a program that keeps the contents themselves. Only they open the slot, which is
-/// there so that the key is listed, renewed and removed like any other.
+/// Like [`create_slot`], for a program that stores the unencrypted slot contents. The slot is encrypted for its own
+/// identity, and exists only so that the key is listed, renewed and removed like any other.
 pub fn create_unlocked(
     client: &Client,
     keyring: &Keyring,

@@ -1,8 +1,8 @@
-//! Keeps what `repair` replaces or removes, below `aside/`.
+//! Quarantines the objects that `repair` replaces or removes, below the prefix aside/.
 //!
-//! An object that looks damaged may be nearly intact, or somebody else's. Nothing reads `aside/`, and no
-//! version of `check` or `prune` touches it: a person deletes it. Where the store refuses the copy, it goes
-//! to this machine's state directory.
+//! An object that looks damaged may be nearly intact, or belong to another program. Nothing reads the quarantine, and
+//! no version of `check` or `prune` touches it; the user deletes it. If the store refuses the copy, it is saved in this
+//! machine's state directory.
 
 use bytes::Bytes;
 
@@ -13,7 +13,7 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::sys::file::{atomic_write, create_private_dir};
 
-/// Copies the object `key` aside, and returns where to. `None` if there is nothing that can be read.
+/// Quarantines a copy of the object `key`, and returns its location; `None` if nothing can be read.
 pub fn keep(repository: &Repository, key: &Key) -> Result<Option<String>, StoreError> {
     match repository.client().get_bounded(key, limits::PACK_MAX_BYTES) {
         Ok(body) => keep_body(repository, key, &body).map(Some),
@@ -24,7 +24,7 @@ pub fn keep(repository: &Repository, key: &Key) -> Result<Option<String>, StoreE
     }
 }
 
-/// Keeps `body`, which was stored as `key`, and returns where. The same body is kept only once.
+/// Quarantines `body`, which was stored as `key`, and returns its location. Identical bodies are stored only once.
 pub fn keep_body(repository: &Repository, key: &Key, body: &Bytes) -> Result<String, StoreError> {
     let name = Key::new(format!("{ASIDE_PREFIX}{key}.{}", &blake3::hash(body).to_hex()[..16]))?;
     match repository.client().create(&name, body.clone()) {

@@ -120,7 +120,7 @@ pub fn verdict(
     }
 }
 
-/// Compares `key` with its spare copy. An invalid object without an intact spare is `Lost`.
+/// Compares `key` with its redundant copy. An invalid object without an intact copy is `Lost`.
 pub fn compare_spare(client: &Client, keyring: &Keyring, key: &Key) -> Result<Pair, StoreError> {
     let judge = |body: &Bytes| verdict(keyring, &|_| None, key, body);
     Ok(match spare::compare(client, key)? {
@@ -137,7 +137,7 @@ pub fn is_of(client: &Client, keyring: &Keyring) -> Result<bool, StoreError> {
     const TRIED: usize = 64;
     for folder in [layout::KEYS_PREFIX, ObjectKind::Snapshot.prefix(), ObjectKind::Segment.prefix()] {
         let listed = client.list(folder)?;
-        // A spare copy is intact whatever the key.
+        // Skip redundant copies: they verify with any key, so they prove nothing.
         for meta in listed.iter().filter(|meta| spare::original_of(meta.key.as_str()).is_none()).take(TRIED) {
             match client.get_bounded(&meta.key, limits::SEGMENT_MAX_BYTES) {
                 Ok(body) if verdict(keyring, &|_| None, &meta.key, &body) == Verdict::Good => {

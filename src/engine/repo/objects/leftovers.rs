@@ -1,7 +1,7 @@
-//! Finds spare copies of objects that were deleted on purpose.
+//! Finds redundant copies of objects that were deleted on purpose.
 //!
-//! A lost object also leaves its spare copy behind, and is restored from it. But deleted objects must not
-//! come back, least of all a removed key, so this module identifies the spares that are no longer needed.
+//! A lost object also leaves its redundant copy behind, and is restored from it. But deleted objects must not come
+//! back, least of all a removed key, so this module identifies the copies that are no longer needed.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -16,7 +16,7 @@ use crate::repo::validity::forget::{DecisionError, Decisions};
 use crate::repo::validity::{epoch, epoch_store, forget};
 use crate::store::ObjectMeta;
 
-/// Deliberately deleted objects whose spare copy remains. `listed` must cover the whole repository.
+/// Deliberately deleted objects whose redundant copy remains. `listed` must cover the whole repository.
 pub fn leftovers(repository: &Repository, listed: &[ObjectMeta]) -> Result<BTreeSet<String>, DecisionError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let names: HashSet<&str> = listed.iter().map(|meta| meta.key.as_str()).collect();

@@ -1,4 +1,4 @@
-//! What objects of several kinds share: signed records, spare copies, copies on replicas, and deletion.
+//! What objects of several kinds share: signed records, redundant copies, copies on replicas, and deletion.
 
 pub mod aside;
 pub mod copies;

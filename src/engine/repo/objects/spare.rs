@@ -1,10 +1,9 @@
-//! Spare copies of the small objects that everything else depends on: the config, key slots and their
+//! Redundant copies (spares) of the small objects that everything else depends on: the config, key slots and their
 //! companion files, epoch records and their lists, and decisions.
 //!
-//! These objects take only a few kilobytes, yet a single damaged byte could cost the whole repository. A
-//! spare begins with a hash of the object's name and contents, so no key is needed to tell which of the two
-//! is damaged. The spare is written after the object and deleted before it, so a lone spare means that the
-//! object was lost.
+//! These objects take only a few kilobytes, yet a single damaged byte could cost the whole repository. A copy begins
+//! with a hash of the object's name and contents, so no key is needed to tell which of the two is damaged. The copy is
+//! written after the object and deleted before it, so a copy without its object means that the object was lost.
 
 use std::collections::BTreeSet;
 
@@ -20,10 +19,10 @@ use crate::store::kind::{CONFIG_SPARE, ObjectKind, SPARE_SUFFIX as SUFFIX};
 use crate::store::refetch::{self, Unread};
 use crate::store::replicas::SpareRules;
 
-/// Size of a spare's header: the hash in hexadecimal, plus a line feed.
+/// Size of a copy's header: the hash in hexadecimal, plus a line feed.
 const HEAD_BYTES: usize = 65;
 
-/// Lets a replicated store use spare copies to decide which replica's object is intact.
+/// Lets a replicated store use redundant copies to decide which replica's object is intact.
 pub const VOUCHING: SpareRules = SpareRules {
     spare_of: |key| has_spare(key.as_str()).then(|| spare_key(key).ok()).flatten(),
     confirms: |key, body, spares| match original_of(key.as_str()) {
@@ -32,7 +31,7 @@ pub const VOUCHING: SpareRules = SpareRules {
     },
 };
 
-/// The key of the spare copy of `key`.
+/// The key of the redundant copy of `key`.
 pub fn spare_key(key: &Key) -> Result<Key, StoreError> {
     match key.as_str() {
         CONFIG_KEY => Key::new(CONFIG_SPARE),
@@ -40,7 +39,7 @@ pub fn spare_key(key: &Key) -> Result<Key, StoreError> {
     }
 }
 
-/// The key of the original object; `None` if `key` is not a spare copy.
+/// The key of the original object; `None` if `key` is not a redundant copy.
 pub fn original_of(key: &str) -> Option<&str> {
     match key {
         CONFIG_SPARE => Some(CONFIG_KEY),
@@ -48,7 +47,7 @@ pub fn original_of(key: &str) -> Option<&str> {
     }
 }
 
-/// Whether the object `key` should have a spare copy.
+/// Whether the object `key` should have a redundant copy.
 pub fn has_spare(key: &str) -> bool {
     ObjectKind::of(key).traits().has_spare && !key.ends_with(SUFFIX)
 }
@@ -70,7 +69,7 @@ pub fn create(client: &Client, key: &Key, body: Bytes) -> Result<(), StoreError>
     create_beside(client, key, body, || ())
 }
 
-/// Creates an object, then creates its spare copy in parallel with `own`.
+/// Creates an object, then creates its redundant copy in parallel with `own`.
 pub fn create_beside<T>(
     client: &Client,
     key: &Key,
@@ -79,17 +78,17 @@ pub fn create_beside<T>(
 ) -> Result<T, StoreError> {
     let (spare, at) = (encode(key, &body), spare_key(key)?);
     client.create(key, body)?;
-    // Ignore a failure: the object is valid without its spare, which `check` reports and `repair` creates.
+    // Ignore a failure: the object is valid without its copy, which `check` reports and `repair` creates.
     Ok(client.beside(|| client.create(&at, spare.clone()), own).1)
 }
 
-/// Creates an object and its spare copy concurrently. Only safe if the name determines the contents.
+/// Creates an object and its redundant copy concurrently. Only safe if the name determines the contents.
 pub fn create_both(client: &Client, key: &Key, body: Bytes) -> Result<(), StoreError> {
     let (spare, at) = (encode(key, &body), spare_key(key)?);
     client.beside(|| client.create(key, body.clone()), || client.create(&at, spare)).0
 }
 
-/// Writes an object and its spare copy, overwriting both if they exist.
+/// Writes an object and its redundant copy, overwriting both if they exist.
 pub fn replace(client: &Client, key: &Key, body: Bytes) -> Result<(), StoreError> {
     client.put(&spare_key(key)?, encode(key, &body))?;
     client.put(key, body)
@@ -101,12 +100,12 @@ pub(in crate::repo) fn delete(client: &Client, key: &Key) -> Result<(), StoreErr
     delete::one(client, key)
 }
 
-/// Reads the object `key` from its spare copy; `None` if the spare is unreadable or damaged.
+/// Reads the object `key` from its redundant copy; `None` if the copy is unreadable or damaged.
 pub fn read(client: &Client, key: &Key, max_bytes: u64) -> Option<Bytes> {
     decode(key, &client.get_bounded(&spare_key(key).ok()?, max_bytes + HEAD_BYTES as u64).ok()?)
 }
 
-/// Extracts the object `key` from the bytes of its spare copy; `None` if they are damaged.
+/// Extracts the object `key` from the bytes of its redundant copy; `None` if they are damaged.
 pub fn decode(key: &Key, spare: &Bytes) -> Option<Bytes> {
     let (found, body) = spare.split_at_checked(HEAD_BYTES)?;
     (found == head(key, body)).then(|| spare.slice(HEAD_BYTES..))
@@ -124,7 +123,7 @@ pub fn get_verified<T, E>(
         read => return read,
     };
     let found = read(client, key, max_bytes).and_then(|body| decode(&body).ok());
-    // One that was not there may have been written a moment later.
+    // A missing object is not recorded as damaged: it may have been written a moment after the read.
     if found.is_some() && !matches!(&error, Unread::Store(error) if error.is_not_found()) {
         client.watch().note_mended(key);
     }
@@ -142,15 +141,15 @@ fn is_of_object<E>(error: &Unread<E>) -> bool {
 /// The state of an object and its copy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Pair {
-    /// The object and its spare copy match.
+    /// The object and its redundant copy match.
     Sound,
-    /// The object has no spare copy to be verified against.
+    /// The object has no redundant copy to be verified against.
     Alone(Bytes),
     /// The object is intact and its copy is not.
     SpareDamaged(Bytes),
-    /// The object is damaged; holds the contents from its intact spare copy.
+    /// The object is damaged; holds the contents from its intact copy.
     Damaged(Bytes),
-    /// The object is missing; holds the contents from its intact spare copy.
+    /// The object is missing; holds the contents from its intact copy.
     Missing(Bytes),
     /// The copy is damaged, and contradicts the object: only a key can tell whether that is intact.
     Disputed(Bytes),
@@ -178,7 +177,7 @@ pub fn compare(client: &Client, key: &Key) -> Result<Pair, StoreError> {
         (Some(_), Some(copy)) => Pair::Damaged(copy),
         (None, Some(copy)) => Pair::Missing(copy),
         (None, None) => Pair::Lost,
-        // Either part of a damaged spare, its hash or its body, is enough to confirm the object.
+        // Either part of a damaged copy, its hash or its body, is enough to confirm the object.
         (Some(body), None) if spare.starts_with(&head(key, &body)) => Pair::SpareDamaged(body),
         (Some(body), None) if !body.is_empty() && spare.get(HEAD_BYTES..) == Some(&body) => {
             Pair::SpareDamaged(body)
@@ -207,7 +206,7 @@ pub fn mend(client: &Client, key: &Key, pair: &Pair) -> Result<(), StoreError> {
     }
 }
 
-/// The objects in `listed` that should have a spare copy, including those whose spare alone remains.
+/// The objects in `listed` that should have a redundant copy, including those of which only the copy remains.
 pub fn doubled<'a>(listed: impl Iterator<Item = &'a str>) -> BTreeSet<&'a str> {
     listed.filter_map(|key| original_of(key).or_else(|| has_spare(key).then_some(key))).collect()
 }

@@ -100,7 +100,8 @@ impl Known {
             .map_err(|source| PinError::Local { location: self.location.clone(), source })
     }
 
-    /// Fails if `found` is below the highest generation of keys that the repository `id` has shown here; else notes it.
+    /// Fails if `found` is below the highest generation of keys that the repository `id` has shown here; otherwise
+    /// records it.
     pub fn check_generation(&self, id: RepositoryId, found: u32) -> Result<(), PinError> {
         let noted: Option<(RepositoryId, u32)> = read_json(&self.file("generation"), FILE_MAX_BYTES);
         let known = noted.filter(|noted| noted.0 == id).map_or(1, |noted| noted.1);
@@ -114,7 +115,7 @@ impl Known {
         Ok(())
     }
 
-    /// The file for what else this machine knows about the location.
+    /// The path of another local state file for this location.
     pub fn file(&self, topic: &str) -> PathBuf {
         self.directory.join(format!("{}.{topic}", self.place))
     }
@@ -126,7 +127,7 @@ impl Known {
         SlotName::parse(&name).map(|_| name)
     }
 
-    /// The slot to try first for `role`: its own, or one that a lesser command has used and that suffices.
+    /// The slot to try first for `role`: its own, or the one last used as a writer, if its role is sufficient.
     pub fn likely_slot(&self, role: Role) -> Option<String> {
         let suffices = |name: &String| SlotName::parse(name).is_some_and(|name| name.role >= role);
         self.slot(role).or_else(|| self.slot(Role::Writer).filter(suffices))

@@ -1,8 +1,9 @@
-//! Which reads of opening a repository need not wait for each other, or for the key.
+//! Prefetches the objects that opening a repository needs, so that the reads overlap with each other and with unlocking
+//! the key.
 //!
-//! A backup must list the packs after it has read the epoch record, so it asks for neither early. A restore
-//! lists records and snapshots at once. That is enough to choose a snapshot, but a census would take a deletion
-//! between the two for a loss: no command that takes one may open with [`Purpose::Restore`].
+//! A backup must list the packs after it has read the epoch record, so it prefetches neither. A restore lists records
+//! and snapshots at once. That is enough to choose a snapshot, but a deletion between the two listings would look like
+//! a loss, so commands that compute snapshot statuses must not open with [`Purpose::Restore`].
 
 use std::path::Path;
 
@@ -22,7 +23,7 @@ use crate::store::kind::ObjectKind;
 use crate::store::prefetch::Read;
 use crate::store::side;
 
-/// Hosts whose newest snapshots are looked for early. A machine mostly has one.
+/// Maximum number of hosts whose newest snapshot is checked in advance. Most machines have one.
 const HEADS_MAX: usize = 4;
 
 /// What a repository is opened for.
@@ -34,7 +35,8 @@ pub enum Purpose {
     Other,
 }
 
-/// Starts what is read between the config and the key. `state` is this machine's state directory.
+/// Prefetches the objects that are read after the config and before the key is unlocked. `state` is this machine's
+/// state directory.
 pub fn beside_config(client: &Client, state: &Path, role: Role) {
     let slot = Known::of(state, &client.location()).likely_slot(role).and_then(|name| slot_key(&name).ok());
     client.prefetch(Read::List(generations::PREFIX.into()));
@@ -42,7 +44,7 @@ pub fn beside_config(client: &Client, state: &Path, role: Role) {
         .prefetch(slot.map_or(Read::List(KEYS_PREFIX.into()), |key| Read::Get(key, limits::SLOT_MAX_BYTES)));
 }
 
-/// Starts what is read right after the key is opened.
+/// Prefetches the objects that are read right after the key is unlocked.
 pub fn beside_key(client: &Client, state: &Path, config: &Config, purpose: Purpose) {
     let heads = remembered::all(&history_dir(state, config, &client.location()));
     let heads = heads.iter().filter_map(|(host, head)| Key::new(snapshot_key(host, &head.id)).ok());
@@ -57,7 +59,7 @@ pub fn beside_key(client: &Client, state: &Path, config: &Config, purpose: Purpo
     prefixes.iter().for_each(|prefix| client.prefetch(Read::List((*prefix).into())));
 }
 
-/// Starts the listings that only a small repository is asked for.
+/// Prefetches the listings that are only used for small repositories.
 pub(super) fn beside_small_index(client: &Client, purpose: Purpose) {
     if purpose == Purpose::Restore {
         for above in ["", side::PREFIX] {

@@ -1,6 +1,6 @@
 //! Connects to the store of a repository, or to the set of its replicas. [`connect`] is the only way.
 //!
-//! A replica that is unresponsive, empty or holds a different repository is left out, and says why.
+//! A replica that is unresponsive, empty or holds a different repository is excluded, and the reason is recorded.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -164,9 +164,9 @@ fn queue_dir(url: &str, local: &LocalPaths) -> Option<PathBuf> {
     create_private_dir(&dir).inspect_err(warn).ok().map(|()| dir)
 }
 
-/// Excludes replicas that do not respond or do not hold this repository. Those in `welcome` may be empty.
+/// Excludes replicas that do not respond or do not hold this repository. The named replicas may be empty.
 fn meet(client: &Client, welcome: &[String]) {
-    // Disks that take turns have histories of their own, which must not mix on a replica.
+    // Rotating disks have histories of their own, which must not mix on a replica.
     let identity = |body: &Bytes| {
         Config::decode(body, CONFIG_KEY).ok().map(|it| format!("{}{}", it.public.id, it.disk().suffix()))
     };

@@ -29,8 +29,8 @@ pub struct Survey {
 }
 
 impl Survey {
-    /// Counts the packs as stored that are missing or cut off, and that their side files give back. Returns them.
-    /// On replicas, such a pack may only be on too few of them, which no side file makes up for.
+    /// Treats missing or truncated packs as stored if their sidecars can reconstruct them, and returns those packs.
+    /// Skipped for replicas, where such a pack may just be below the quorum, which a sidecar does not fix.
     pub fn admit_mendable(&mut self, doomed: &HashSet<PackName>) -> HashSet<PackName> {
         let (index, mut packs) = (self.indexed.index(), self.indexed.index().packs());
         let gone = &(&gone_packs(&packs, &self.stored).into_iter().collect::<HashSet<_>>()
@@ -53,7 +53,8 @@ impl Repository {
     }
 
     /// Like [`Self::load_index`], for a command that chooses snapshots and only reads them: a large index is fetched as
-    /// far as it is needed. Whoever asks the index itself has to call [`IndexedRepository::complete_index`] first.
+    /// far as it is needed. Callers that query the index directly must call [`IndexedRepository::complete_index`]
+    /// first.
     pub fn load_for_reading(self, purpose: prefetch::Purpose) -> Result<IndexedRepository, OpenError> {
         let load = || {
             let segments = self.segments();
@@ -137,8 +138,7 @@ impl Repository {
             if bad.iter().all(is_known) || !self.client().away().is_empty() {
                 return Ok((session, indexed, bad));
             }
-            // A collector may have deleted the packs since the index was read. Retry until the epoch is
-            // stable.
+            // A prune may have deleted the packs since the index was read. Retry until the epoch is stable.
             let epoch =
                 epoch_store::newest(self.client(), self.keyring()).map_err(SessionError::Epoch)?.epoch;
             if before == Some(epoch.number) && epoch.number == session.standing().epoch.number {

@@ -33,7 +33,7 @@ const HEADER_GAP_BYTES: u64 = 4 << 20;
 const FIRST_BYTES: u64 = 1 << 20;
 /// Factor by which the read-ahead grows each time.
 const GROWTH: u64 = 4;
-/// Packs that are read at about the same time.
+/// Number of packs that may be read at about the same time.
 const HEADERS_AT_ONCE: usize = 32;
 
 /// Read-ahead if all trees are needed: a complete pack of the size that we write, if memory allows.
@@ -183,8 +183,8 @@ impl IndexedRepository {
         })
     }
 
-    /// Fetches the range `hint`, in which `plain` is expected, without waiting for the pack's header. That is
-    /// fetched at the same time if this read `is_first`; otherwise another one is about to bring it.
+    /// Fetches the range `hint`, in which `plain` is expected, without waiting for the pack's header. That is fetched
+    /// at the same time if this read `is_first`; otherwise another read is already fetching it.
     fn read_beside_header(
         &self,
         pack: &PackRow,

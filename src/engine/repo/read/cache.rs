@@ -1,7 +1,7 @@
 //! Decompressed blocks that may be needed again.
 //!
-//! A walk over fresh trees needs each block for a moment only, whereas one over a long history returns to many.
-//! So the cache begins small, and grows by each block that it has dropped too early.
+//! A walk over fresh trees needs each block for a moment only, whereas one over a long history revisits many. So the
+//! cache begins small, and grows by each block that is needed again after it was evicted.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
@@ -11,7 +11,7 @@ use crate::base::budget::Budget;
 use crate::base::ids::PackName;
 
 const FIRST_BYTES: usize = 5 << 20;
-/// Dropped blocks that are remembered.
+/// Maximum number of evicted blocks whose keys are remembered.
 const DROPPED_MAX: usize = 1 << 14;
 
 /// A pack, and the offset of a block in it.

@@ -48,7 +48,7 @@ pub struct KnownDamage {
     /// The snapshots that lacked data at the last check, so that retention keeps an intact one beside them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub snapshots: BTreeSet<SnapshotId>,
-    /// Objects of a database's log that cannot be read, each with the reason.
+    /// WAL objects that cannot be read, each with the reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub log: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Wear::is_empty")]

@@ -31,12 +31,12 @@ pub struct Extents {
 }
 
 impl Extents {
-    /// If the index does not know some chunks, those before the first and after the last of them still have
-    /// their places. Everything between counts as one chunk, which cannot be read.
+    /// If the index does not know some chunks, those before the first and after the last of them still have known
+    /// offsets. Everything between counts as one chunk, which cannot be read.
     pub fn of(repository: &IndexedRepository, entry: &Entry) -> Result<Self, ReadError> {
         let ids = repository.resolve(&entry.chunks)?;
         if ids.len() == 1 {
-            // Most files. The index is not asked, for whoever reads a chunk compares its length.
+            // The common case. No index look-up is needed, because readers check the length of each chunk.
             return Self::join(entry, ids, vec![Some(entry.content_bytes())]);
         }
         let len_of = |id: &ChunkId| match repository.locate(ChunkKind::Data, id) {

@@ -7,7 +7,7 @@ use crate::base::budget::Budget;
 use crate::base::ids::PackName;
 
 const USUAL_MAX: usize = 4096;
-/// The memory of one header, with its place in the map.
+/// The memory of one header, including its map entry.
 const HEADER_BYTES: usize = 160;
 
 #[derive(Debug)]

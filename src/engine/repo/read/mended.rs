@@ -1,8 +1,8 @@
-//! Mends damaged packs in memory, from their side files.
+//! Reconstructs damaged packs in memory from their sidecars.
 //!
-//! Anybody who knows the public keys can seal a pack, so it is not enough that a mended one decrypts. It is
-//! *proven* once it has been read whole and holds every chunk that the index expects in it. Only then does it
-//! stand in for the stored pack. An unproven patch may still save single chunks, each verified by its id.
+//! Anybody with the public keys can encrypt a pack, so it is not enough that a reconstructed pack decrypts. It is
+//! *verified* once it has been read completely and holds every chunk that the index expects in it. Only then is it used
+//! in place of the stored pack. An unverified patch may still recover individual chunks, each checked against its id.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
@@ -28,7 +28,7 @@ pub type Fetch<'a> = dyn FnMut(Range<u64>) -> Result<Bytes, StoreError> + 'a;
 #[derive(Debug)]
 struct Mending {
     pack: PackRow,
-    /// `None` if the pack has no usable side file.
+    /// `None` if the pack has no usable sidecar.
     patch: Option<Patch>,
     is_proven: bool,
 }
@@ -56,7 +56,7 @@ impl Mendings {
 }
 
 impl IndexedRepository {
-    /// Fetches `range` of a pack, with the parts that have been mended.
+    /// Fetches `range` of a pack, with any reconstructed parts applied.
     pub fn fetch(&self, pack: &PackName, range: Range<u64>) -> Result<Bytes, StoreError> {
         let key = Key::new(pack_key(pack))?;
         match self.mendings.get(pack).as_deref() {
@@ -76,7 +76,7 @@ impl IndexedRepository {
         patch.read(range, |offset, buffer| self.repository().client().read_remains(key, offset, buffer))
     }
 
-    /// Calls `read` on the mended `pack`, if that is proven.
+    /// Calls `read` on the reconstructed `pack`, if that passes verification.
     pub(super) fn read_mended<T>(
         &self,
         pack: &PackRow,
@@ -85,7 +85,7 @@ impl IndexedRepository {
         self.can_mend(pack).then(|| self.read_patched(pack, read))?
     }
 
-    /// Calls `read` on `pack` with all that its side file offers. The caller must verify each chunk.
+    /// Calls `read` on `pack` with the patch from its sidecar, verified or not. The caller must verify each chunk.
     pub(super) fn read_patched<T>(
         &self,
         pack: &PackRow,
@@ -97,17 +97,18 @@ impl IndexedRepository {
         read(&PackReader::open(self.identities(pack.kind).ok()?, pack.sealed_len, fetch).ok()?, &mut fetch)
     }
 
-    /// Whether the damaged `pack` is proven once it is mended. [`Self::fetch`] then reads it so.
+    /// Whether the damaged `pack` passes verification after reconstruction. If so, [`Self::fetch`] returns the repaired
+    /// bytes from then on.
     pub fn can_mend(&self, pack: &PackRow) -> bool {
         self.mending(pack).is_some_and(|mending| mending.is_proven)
     }
 
-    /// All bytes of the damaged `pack`, if it can be mended.
+    /// All bytes of the damaged `pack`, if it can be repaired.
     pub fn fetch_mended(&self, pack: &PackRow) -> Option<Bytes> {
         self.read_mended(pack, |_, fetch| fetch(0..pack.sealed_len).ok())
     }
 
-    /// Whether the side file of `pack` has a header that this key opens.
+    /// Whether the sidecar of `pack` has a header that this key opens.
     pub fn opens_patched(&self, pack: &PackRow) -> bool {
         self.read_patched(pack, |_, _| Some(())).is_some()
     }
@@ -142,7 +143,7 @@ impl IndexedRepository {
 
     fn mend(&self, pack: &PackRow, key: &Key) -> Result<Mending, StoreError> {
         let client = self.repository().client();
-        // The next read may go to a replica that is damaged elsewhere, so nothing is left to be read.
+        // Keep the whole pack in memory, because the next read may go to a replica that is damaged elsewhere.
         if has_copies(client)
             && let Some(whole) = self.get_mended(pack, key)?
         {
@@ -157,13 +158,13 @@ impl IndexedRepository {
         Ok(Mending { pack: *pack, patch: Some(patch), is_proven })
     }
 
-    /// All bytes of the mended `pack`, if they are proven.
+    /// All bytes of the reconstructed `pack`, if they pass verification.
     fn get_mended(&self, pack: &PackRow, key: &Key) -> Result<Option<Bytes>, StoreError> {
         let accept = |body: &Bytes| self.is_proven(pack, key, body).then(|| body.clone());
         self.repository().client().get_mended(key, pack.sealed_len, accept)
     }
 
-    /// Whether `body` is the `pack` that the index means. That takes a pass over the index.
+    /// Whether `body` is the `pack` that the index describes. That takes a pass over the index.
     pub fn is_proven(&self, pack: &PackRow, key: &Key, body: &Bytes) -> bool {
         body.len() as u64 == pack.sealed_len
             && self.prove(pack, |range| slice(key, body, range)).unwrap_or(false)

@@ -4,8 +4,8 @@
 //! is read, or whose whole segment once that is cheaper. Then come the segments that are newer than the table:
 //! first those of the snapshot's host, the newest first. The last step is the whole index.
 //!
-//! Only a chunk in a pack that is stored and not known to be damaged is found in this way. At any sign of
-//! trouble the index is completed, so that nothing is called lost or damaged on a part of the evidence.
+//! Only a chunk in a pack that is stored and not known to be damaged is found in this way. At any sign of trouble the
+//! index is completed, so that nothing is reported as lost or damaged based on an incomplete index.
 
 use std::cell::OnceCell;
 use std::cmp::Reverse;
@@ -24,14 +24,15 @@ use crate::repo::read::{IndexedRepository, ReadError};
 use crate::store::key::Key;
 use crate::sys::parallel::{self, lock};
 
-/// What the round trips for one pack's directory cost, in bytes of segments that could be fetched meanwhile.
+/// The cost of fetching one pack's directory, expressed as the bytes of segments that could be fetched in the same
+/// time.
 const DIRECTORY_BYTES: u64 = 512 << 10;
 const DIRECTORIES_MAX: usize = 64;
-/// Directories that are read in the place of a segment that has been replaced since the table was made.
+/// Maximum pack directories read instead of a segment that was replaced after the lookup table was built.
 const STALE_MAX: u64 = 16;
-/// Packs that are asked for one at a time; then all that the index has so far are.
+/// Number of packs whose existence is checked one at a time. After that, all packs indexed so far are checked together.
 const SINGLE_PACKS: usize = 8;
-/// The part of an index that describes as many packs as a listing returns in the time of one such request.
+/// The bytes of index that describe as many packs as can be listed in the time of one such check.
 const LISTED_BYTES: u64 = 256 << 10;
 
 #[derive(Debug, Default)]
@@ -50,7 +51,7 @@ pub(super) struct PartialIndex {
 }
 
 impl PartialIndex {
-    /// `None` if it takes the whole index to tell. `known` is what the index has said a moment ago.
+    /// `None` if the complete index is needed. `known` is the result of the preceding index look-up.
     fn find(
         &mut self,
         indexed: &IndexedRepository,
@@ -77,7 +78,8 @@ impl PartialIndex {
             self.load(indexed, &names)?;
             (found, bytes) = (self.at_hand(indexed, kind, id)?, bytes.saturating_mul(2));
         }
-        // A tree is read at once, whereas a plan relies on the packs of contents long before it reads them.
+        // Only data packs need an existence check: a tree is read immediately, but a restore plan relies on data packs
+        // long before it reads them.
         Ok(found.filter(|place| kind == ChunkKind::Meta || self.is_stored(indexed, place)))
     }
 
@@ -90,7 +92,7 @@ impl PartialIndex {
         Ok(self.sound(indexed, kind, id, indexed.index().find(kind, id)?))
     }
 
-    /// The place that the index has `found`, unless it is in doubt, or else one from the directories.
+    /// The location `found` in the index, unless its pack is suspect; otherwise one from the cached pack directories.
     fn sound(
         &self,
         indexed: &IndexedRepository,
@@ -244,12 +246,12 @@ impl IndexedRepository {
         if lock(&self.partial).is_none() {
             return Ok(None);
         }
-        // This is most of the work, so threads do it side by side.
+        // This is most of the work, so threads do it in parallel, outside the lock.
         let known = self.index().find(kind, id)?;
         lock(&self.partial).as_mut().map_or(Ok(None), |partial| partial.find(self, kind, id, known))
     }
 
-    /// Fetches what the index lacks. Returns false if it was whole already.
+    /// Fetches what the index lacks. Returns false if it was already complete.
     pub fn complete_index(&self) -> Result<bool, ReadError> {
         let mut partial = lock(&self.partial);
         if partial.is_some() {

@@ -1,8 +1,8 @@
 //! Makes sure that a pack is in the store before a backup relies on it.
 //!
-//! The index alone does not show that: a pack may be lost, and a suspended backup may publish packs that `prune`
-//! has deleted. Where one listing of all packs takes many requests, only the folders of the packs that the backup
-//! meets are listed, until that has taken as many. A writer has no right to ask for a single pack.
+//! The index alone does not prove that: a pack may be lost, and a suspended backup may publish packs that `prune` has
+//! deleted. If listing all packs takes many requests, only the folders of the packs that the backup uses are listed,
+//! until that has cost as many requests. A writer has no permission to stat a single pack.
 
 use std::collections::HashMap;
 use std::sync::{PoisonError, RwLock};
@@ -16,7 +16,7 @@ use crate::repo::read::IndexedRepository;
 use crate::store::error::StoreError;
 use crate::store::kind::ObjectKind;
 
-/// The cache file with the number of pages that the last whole listing had, if they were many.
+/// The cache file with the number of pages in the last full listing, if it was large.
 const FILE: &str = "pack-pages";
 const PAGE_OBJECTS: usize = 1000;
 const MANY_PAGES: usize = 5;
@@ -28,12 +28,12 @@ pub struct Presence {
     /// The packs that the index had at first, and that have not been looked for. Sorted.
     unseen: Vec<PackRow>,
     folders_left: usize,
-    /// Packs that were looked for in vain.
+    /// Packs that were found to be missing.
     gone: Vec<PackName>,
 }
 
 impl Presence {
-    /// How many folders a backup should list before it lists all packs; `None` to begin with that.
+    /// How many folders a backup should list before it lists all packs; `None` to list all packs at once.
     pub(in crate::repo) fn folders_worth_listing(repository: &Repository) -> Option<usize> {
         let pages: usize = cached(repository, FILE);
         (pages >= MANY_PAGES).then_some(pages.min(FOLDERS_MAX))
@@ -53,7 +53,7 @@ impl Presence {
         self.unseen.binary_search_by_key(pack, |row| row.name).is_err()
     }
 
-    /// Lists at least the folder of `pack`, and makes the index ignore what that lacks.
+    /// Lists at least the folder of `pack`, and makes the index ignore the packs that are missing from it.
     fn look_for(&mut self, indexed: &IndexedRepository, pack: &PackName) {
         if self.has_seen(pack) {
             return;
@@ -86,7 +86,7 @@ impl IndexedRepository {
         self
     }
 
-    /// If not, a backup has to ask for the chunks of unchanged files too.
+    /// True if all packs were listed. Otherwise a backup must also check the chunks of unchanged files.
     pub fn knows_lost_packs(&self) -> bool {
         self.presence.is_none()
     }

@@ -51,7 +51,7 @@ impl IndexedRepository {
         *self.salvaged.lock().unwrap_or_else(PoisonError::into_inner) = Some((key, block.clone()));
     }
 
-    /// Like `salvage`, on each replica's copy and with the side file, until `intact` finds its chunk.
+    /// Like `salvage`, on each replica's copy and with the sidecar, until `intact` finds its chunk.
     pub(super) fn salvage_copies(
         &self,
         location: &Location,
@@ -71,7 +71,7 @@ impl IndexedRepository {
             .or_else(|| self.read_patched(&pack_row(location), read))
     }
 
-    /// Calls `read` on a better copy of a damaged pack: another replica's, or the one that its side file gives.
+    /// Calls `read` on a better copy of a damaged pack: another replica's, or the one reconstructed from its sidecar.
     pub fn from_copies<T>(
         &self,
         pack: &PackRow,

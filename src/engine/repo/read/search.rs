@@ -87,7 +87,7 @@ impl IndexedRepository {
         Ok(())
     }
 
-    /// Those of the packs that are `gone` whose side file is large enough to be a copy.
+    /// Those of the packs that are `gone` whose sidecar is large enough to be a copy.
     fn spared(&self, packs: &[PackRow], gone: &HashSet<PackName>) -> HashSet<PackName> {
         let sizes = if gone.is_empty() { HashMap::new() } else { self.repository().pack_sides() };
         let is_spared =

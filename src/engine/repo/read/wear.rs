@@ -1,4 +1,4 @@
-//! The objects that have needed mending lately. Nothing is lost by them, but their disk should be replaced.
+//! Objects that recently needed repair. No data is lost, but their disk should be replaced.
 
 use std::collections::BTreeMap;
 
@@ -46,7 +46,7 @@ impl Wear {
         self.0.iter().filter(|(_, entry)| !entry.is_repaired).map(|(key, _)| key.as_str())
     }
 
-    /// Notes that `key` is damaged, and can be mended.
+    /// Notes that `key` is damaged, but repairable.
     pub fn found(&mut self, key: &str, time: Timestamp) {
         if self.get(key).is_none_or(|entry| entry.is_repaired) {
             self.set(key, WearEntry { time, is_repaired: false });

@@ -1,9 +1,9 @@
 //! Attachments: data in a snapshot besides files, such as database dumps and the system's state.
 //!
-//! Attachments are ordinary files below the directory `/.lifeboat` of the snapshot's tree, so everything
-//! that reads trees can read them; the snapshot's record describes them. A source of attachments implements
-//! [`Contributor`] and writes to a [`Sink`], which stores contents as they arrive, without temporary files.
-//! Both traits are on this floor because `backup` and `system`, which use them, may not import each other.
+//! Attachments are ordinary files below the directory `/.lifeboat` of the snapshot's tree, so everything that reads
+//! trees can read them; the snapshot's record describes them. A source of attachments implements [`Contributor`] and
+//! writes to a [`Sink`], which stores contents as they arrive, without temporary files. Both traits are in this layer
+//! because `backup` and `system`, which use them, may not import each other.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
@@ -19,8 +19,8 @@ use crate::sys::stat::Stat;
 pub const DIRECTORY: &str = ".lifeboat";
 pub const KIND_DATABASE: &str = "database";
 pub const KIND_SYSTEM: &str = "system";
-/// The detail of an attachment whose snapshot has the files of one instant. Its lines name the dumps whose data those
-/// files have too. A backup that misses the instant removes it.
+/// Key of the attachment detail that marks the snapshot's files as a point-in-time copy. Its value lists, one per line,
+/// the dumps whose data those files also contain. It is removed if the backup fails to capture that point in time.
 pub const INSTANT: &str = "instant";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -101,7 +101,7 @@ pub trait Fill {
     /// Appends up to `max_bytes` to `onto`, and returns their number; 0 at the end.
     fn fill(&mut self, onto: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize>;
 
-    /// Asked at the end: may these contents stand for the file until its metadata change?
+    /// Called at the end. True if later backups may reuse these contents until the file's metadata changes.
     fn is_lasting(&self) -> bool {
         false
     }
@@ -123,20 +123,20 @@ pub trait Sink {
     /// Adds a live file without reading it, if the last backup has read it with this very `stat`.
     fn put_unchanged(&mut self, path: &[u8], stat: &Stat) -> io::Result<bool>;
 
-    /// Like [`Sink::put`], for one of the many files of a running server. It is no file of the attachment's
-    /// record, and may change while it is read. `stat` was taken before that.
+    /// Like [`Sink::put`], for one of the many files of a running server. It is not listed in the attachment's record,
+    /// and may change while it is read. `stat` was taken before that.
     fn put_live(&mut self, path: &[u8], stat: &Stat, content: &mut dyn Fill) -> io::Result<u64>;
 
     /// Adds a directory of live files to the attachment's record.
     fn list(&mut self, directory: AttachedFile);
 
-    /// True if the repository has the file `name` of the log of the cluster `system`.
+    /// True if the repository has the file `name` in the WAL of the cluster `system`.
     fn has_log(&self, system: u64, name: &str) -> io::Result<bool>;
 
     /// The position, in bytes, up to which the repository has that `timeline` of the cluster `system`.
     fn end_of_log(&self, system: u64, timeline: u32) -> io::Result<u64>;
 
-    /// Why a recovery from this backup would refuse a log that is signed with `key`, a slot's contents.
+    /// Why a recovery from this backup would refuse WAL that is signed with `key`, a slot's contents.
     fn objection_to_key(&self, key: &[u8]) -> io::Result<Option<Objection>>;
 
     /// Adds a warning that does not make the snapshot incomplete.
@@ -149,7 +149,8 @@ pub trait Sink {
     fn is_interrupted(&self) -> bool;
 }
 
-/// Why the log that a key signs would not count for a backup; in words that follow "the key".
+/// Why WAL signed with a key would be rejected for a backup. The message completes a sentence that begins with "the
+/// key".
 #[derive(Debug, thiserror::Error)]
 pub enum Objection {
     #[error("{0}")]
@@ -187,7 +188,7 @@ pub fn is_name(name: &str) -> bool {
         && !name.contains(['/', '\0'])
 }
 
-/// The dumps that a recovery does not need, because the files are of one instant; `None` if they are not.
+/// The dumps that a recovery does not need, because the files are a point-in-time copy; `None` if they are not.
 pub fn dumps_in_instant(attachments: &[Attachment]) -> Option<Vec<&str>> {
     let mark = attachments.iter().filter(|one| one.fault.is_none()).find_map(|one| one.details.get(INSTANT));
     mark.map(|names| names.lines().collect())

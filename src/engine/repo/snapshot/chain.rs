@@ -1,8 +1,8 @@
 //! Adds a snapshot to its host's chain: each holds its predecessor's hash, so that a lost one leaves a gap.
 //!
 //! The chain continues from the head that this machine remembers (`repo::snapshot::remembered`), or from a newer record
-//! in the store. If the head is lost, the next snapshot follows it all the same, and its gap shows the loss
-//! to every machine.
+//! in the store. If the head is lost, the next snapshot still links to it, and the gap reveals the loss to every
+//! machine.
 
 use std::cmp::Reverse;
 use std::collections::HashSet;
@@ -74,8 +74,8 @@ impl Chain {
         let ids: Vec<SnapshotId> = listed.iter().filter_map(id_of).collect();
         let stored_head = head.as_ref().filter(|head| ids.contains(&head.id));
         let missing_head = head.as_ref().filter(|_| stored_head.is_none());
-        // The records matter only after a collection or a loss. They are read after the listing, so that they
-        // show every deletion that it reflects.
+        // The records matter only after a prune or a loss. They are read after the listing, so that they show every
+        // deletion that it reflects.
         let is_news = missing_head.is_some() || head.as_ref().map_or(0, |head| head.epoch) < epoch.settled;
         let records = is_news.then(|| Records::read_collected(client, repository.keyring()).ok()).flatten();
         let is_lost = head.as_ref().is_some_and(|head| {
@@ -85,7 +85,7 @@ impl Chain {
                     head.note(&state_dir, &host, standing == Standing::Lost);
                     return standing == Standing::Lost;
                 }
-                // A later command judges it.
+                // Leave the decision to a later command.
                 None if is_news => head.set_aside(&state_dir, &host),
                 None => {}
             }
@@ -101,9 +101,9 @@ impl Chain {
             Some(head) => head.sequence,
             None => head.as_ref().map_or(0, |head| head.sequence).max(above_all(&listed)),
         };
-        // A number that a collection has seen must not come again, or its loss would pass for a deletion.
+        // Never reuse a number that a prune has seen, or the loss of that snapshot would look like a deletion.
         let seen = records.and_then(|records| records.heads?.highest(&host));
-        // Copies from disks that take turns may meet in one repository, where the numbers tell their order.
+        // Snapshots from rotating disks may be copied into one repository, where the numbers determine their order.
         let others = repository.other_histories().into_iter().filter_map(|dir| Head::read(&dir, &host));
         let last = others.map(|head| head.sequence).fold(last, u64::max);
         let sequence = last.max(seen.filter(|seen| *seen < SEQUENCE_MAX).unwrap_or(0)) + 1;
@@ -133,7 +133,7 @@ impl Chain {
     }
 }
 
-/// The records of `host`. Spares are looked at only if the `head` is not among them, which saves most backups a
+/// The records of `host`. Redundant copies are checked only if the `head` is not among them, which saves most backups a
 /// request.
 fn list_own(repository: &Repository, host: &str, head: Option<&Head>) -> Result<Vec<ObjectMeta>, StoreError> {
     let (client, keyring) = (repository.client(), repository.keyring());
@@ -165,7 +165,7 @@ fn earlier(mut stored: Vec<SnapshotId>, head: Option<Head>) -> Vec<SnapshotId> {
     let known: Vec<SnapshotId> =
         head.into_iter().flat_map(|head| [vec![head.id], head.earlier]).flatten().collect();
     let is_known: HashSet<&SnapshotId> = known.iter().collect();
-    // What lies below the oldest known one has been dropped from the list before.
+    // Snapshots older than the oldest known one were already dropped from the list.
     stored.truncate(stored.iter().rposition(|id| is_known.contains(id)).unwrap_or(stored.len()));
     stored.retain(|id| !is_known.contains(id));
     stored.into_iter().chain(known).take(EARLIER_MAX).collect()
@@ -183,7 +183,7 @@ fn newest_link(
     by_age: &[ObjectMeta],
     known: Option<&Head>,
 ) -> Result<Option<(SnapshotId, ObjectHash)>, ChainError> {
-    // A link to damaged bytes would break when the record is put back. A writer's key cannot tell.
+    // A link to damaged bytes would break when the record is repaired. A writer's key cannot detect the damage.
     let is_damaged = |id: &SnapshotId, object: &[u8]| {
         matches!(decode(repository.keyring(), host, id, object), Err(SnapshotError::Damaged { .. }))
     };
@@ -194,7 +194,7 @@ fn newest_link(
         if let Some(head) = known.filter(|head| head.id == id) {
             return Ok(Some((id, head.hash)));
         }
-        // A record that was damaged or put back has a new time. Following it would leave the head unnamed.
+        // A damaged or restored record has a new timestamp. Linking to it would leave the head without a successor.
         if known.is_some_and(|head| head.earlier.contains(&id)) {
             continue;
         }

@@ -36,7 +36,7 @@ pub struct Unreadable {
     /// Its host, from the object's name.
     pub host: String,
     pub why: String,
-    /// True if the store does not hand the record out, so that it may be intact.
+    /// True if the store refuses to return the record, so that it may be intact.
     pub is_withheld: bool,
     /// True if the key is too old for the record, so that it may be intact.
     pub lacks_key: bool,
@@ -53,7 +53,7 @@ impl Unreadable {
     }
 }
 
-/// What could not be read when snapshots were listed, and how the command ends because of it.
+/// What could not be read when snapshots were listed, and the resulting kind of error.
 #[derive(Clone, Debug)]
 pub struct Skipped {
     pub text: String,
@@ -81,7 +81,7 @@ pub struct SnapshotList {
     pub is_partial: bool,
     /// The hosts of which only the newest records were read, by their names in keys.
     pub abridged: BTreeSet<String>,
-    /// True if those may have still newer ones; see [`outline`].
+    /// True if those hosts may have newer records that were not listed; see [`outline`].
     pub is_outline: bool,
     /// Snapshots that the ledger has, that nobody has forgotten, and that the store does not list.
     pub missing: Vec<SnapshotId>,
@@ -304,8 +304,8 @@ impl SnapshotList {
         }
     }
 
-    /// The newest snapshot of each host and job, newest first. Future-dated snapshots are a last resort.
-    /// Imported ones are history, and stand only for a host that has no others.
+    /// The newest snapshot of each host and job, newest first. Future-dated snapshots are a last resort. Imported
+    /// snapshots are used only for a host that has no others.
     pub fn newest_of_each(&self, now: Timestamp) -> Vec<&Snapshot> {
         let own = self.snapshots.iter().filter(|one| one.believed_import().is_none());
         let hosts: HashSet<&str> = own.map(Snapshot::current_host).collect();
@@ -386,7 +386,7 @@ fn series_on(host: &str, snapshot: &Snapshot) -> String {
         None if snapshot.sources.len() <= format::PATHS_LISTED_MAX => {
             format!("{host} ({})", format::paths(&snapshot.sources))
         }
-        // The hash tells lists apart that are shortened alike.
+        // The hash distinguishes source lists that are abbreviated to the same text.
         None => {
             let hash = blake3::hash(snapshot.sources.join("\0").as_bytes()).to_hex();
             format!("{host} ({}, list {})", format::paths(&snapshot.sources), &hash[..12])
@@ -434,7 +434,7 @@ fn namesakes(chosen: &Snapshot, candidates: &[&Snapshot], others: Option<&Snapsh
     }
 }
 
-/// Says that the evidence `made` speaks against the date of `snapshot`.
+/// A warning that the evidence `made` contradicts the date of `snapshot`.
 pub fn misdating(snapshot: &Snapshot, made: Made, is_skipped: bool) -> String {
     let (snapshot, why) = (describe(snapshot), made.describe());
     if is_skipped {

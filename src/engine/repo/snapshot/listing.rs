@@ -1,7 +1,7 @@
 //! Lists and finds snapshots in a store.
 //!
-//! That takes the census's records, which say whether a lone spare counts. They are about snapshots in turn, so this
-//! module stands above both.
+//! Listing needs the validity records, which decide whether a redundant copy without its record is valid. Those records
+//! depend on the snapshot types in turn, so this module is separate from both.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::store::client::Client;
 use crate::store::kind::ObjectKind;
 use crate::store::{ObjectMeta, side};
 
-/// The objects of all records, with those that spares stand in for.
+/// The objects of all snapshot records, including those of which only a redundant copy is left.
 pub(in crate::repo) fn stored(client: &Client, keyring: &Keyring) -> Result<Vec<ObjectMeta>, SnapshotError> {
     spares::list(client, keyring, ObjectKind::Snapshot.prefix()).map_err(SnapshotError::Store)
 }
@@ -53,7 +53,7 @@ pub fn find(client: &Client, keyring: &Keyring, spec: &str) -> Result<Snapshot, 
     Ok(find_past_damage(client, keyring, spec)?.0)
 }
 
-/// Like [`find`], and says if a lost epoch record leaves it open whether the snapshot is void.
+/// Like [`find`], but also returns a warning if a lost epoch record makes it uncertain whether the snapshot is void.
 pub fn find_past_damage(
     client: &Client,
     keyring: &Keyring,
@@ -94,7 +94,7 @@ pub fn find_past_damage(
     }
 }
 
-/// Finds a snapshot of a long ledger's repository without listing the records: its id shows whose it is.
+/// In a repository with a large ledger, finds a snapshot without listing the records: its id identifies its host.
 fn find_unlisted(
     client: &Client,
     keyring: &Keyring,
@@ -109,7 +109,8 @@ fn find_unlisted(
     read.ok().filter(|snapshot| visibility.shows(snapshot))
 }
 
-/// The id in the ledger that begins with `digits`. With fewer than eight, a later one might begin with them too.
+/// The id in the ledger that begins with `digits`. Needs at least eight digits, because a shorter prefix might also
+/// match a snapshot that is not in the ledger yet.
 fn complete(visibility: &Visibility, digits: &str) -> Option<SnapshotId> {
     let start = u32::from_str_radix(digits.get(..8)?, 16).ok()?.to_be_bytes();
     let mut ids =
@@ -117,7 +118,7 @@ fn complete(visibility: &Visibility, digits: &str) -> Option<SnapshotId> {
     ids.next().filter(|_| ids.next().is_none()).copied()
 }
 
-/// The hosts that have records or spares, by their names in keys; `None` if only the whole listing tells.
+/// The hosts that have records or redundant copies, named as in object keys; `None` if that needs a full listing.
 pub fn stored_hosts(client: &Client) -> Option<BTreeSet<String>> {
     let records = ObjectKind::Snapshot.prefix();
     let (spared, hosts) =

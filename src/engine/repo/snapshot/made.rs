@@ -1,12 +1,12 @@
-//! When a snapshot was made: one answer from all evidence. The dates in its record are only claims.
+//! Determines when a snapshot was made from all available evidence. The dates in its record are only claims.
 //!
-//! A writer chooses `--time`, and may have a false clock. It cannot choose the date at which the store received
-//! the record. That date says nothing once a repository has been moved, so it counts only for a snapshot that
-//! claims to be newer than the config in the same store. For the others there is what has come before them: the
+//! A writer chooses `--time`, and may have a wrong clock. It cannot choose the date at which the store received the
+//! record. That date is meaningless once a repository has been moved, so it counts only for a snapshot that claims to
+//! be newer than the config in the same store. Other snapshots get a lower bound from what preceded them: the
 //! repository itself, the epoch record that they used, and their parent.
 //!
-//! An import has the date of its source. A copy carries the evidence that was found for its original. So does
-//! a rewritten snapshot, unless the one that it replaces is there to speak for that time.
+//! An import has the date of its source. A copy carries the evidence that was found for its original. So does a
+//! rewritten snapshot, unless the snapshot that it replaces still exists; then it dates from the rewrite.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -31,13 +31,13 @@ const ROUNDING: Duration = Duration::from_secs(1);
 /// How far a store's clock may be ahead before the beginning of a backup is doubted.
 const SKEW: Duration = Duration::from_secs(300);
 
-/// What a record says of its own making, beside `time` and `finished`.
+/// A record's claims about when it was made, in addition to `time` and `finished`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dating {
     /// When the backup really began, if its `time` was chosen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub began: Option<Timestamp>,
-    /// For a snapshot made from another: what the evidence said of that one, if it was later than `finished`.
+    /// For a snapshot made from another: the earliest completion time of the original, if it was later than `finished`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_before: Option<Timestamp>,
 }
@@ -48,7 +48,7 @@ impl Dating {
     }
 }
 
-/// What shows that a snapshot was not complete before a time.
+/// The source of the lower bound on a snapshot's completion time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Witness {
     Itself,
@@ -109,7 +109,7 @@ impl Dates {
             None => dates.add_store(client, folders)?,
             Some(replicas) => {
                 for store in replicas.set().members().iter().filter_map(|member| member.store()) {
-                    // The others have dates too, and a replica that is away is reported elsewhere.
+                    // The others have dates too, and a replica that is unreachable is reported elsewhere.
                     let _ = Client::new(store).and_then(|one| dates.add_store(&one, folders));
                 }
             }
@@ -129,7 +129,7 @@ impl Dates {
         let oldest = first_dates(client, config.as_str())?.into_iter().map(|(_, time)| time).min();
         let mut dates = Vec::new();
         for folder in folders {
-            // A record that was mended has a new date, and its spare still has the old one.
+            // A repaired record has a new date, but its redundant copy still has the old one.
             dates.extend(first_dates(client, &format!("{}{folder}", side::PREFIX)).unwrap_or_default());
             dates.extend(first_dates(client, folder)?);
         }

@@ -1,21 +1,21 @@
-//! Where the history of a job turns to snapshots that are marked for a mass change.
+//! Finds the points in a job's history where snapshots start to be flagged for a mass change.
 
 use std::time::Duration;
 
 use crate::base::time::Timestamp;
 use crate::repo::snapshot::Snapshot;
 
-/// Time for somebody to look at a mass change.
+/// How long a mass change counts as recent, which gives a user time to review it.
 const RECENT: Duration = Duration::from_secs(30 * 86_400);
 
-/// The last snapshot before a loss, and the one that is marked for it.
+/// The last snapshot before a loss, and the one that is flagged for it.
 pub type Onset<'s> = [&'s Snapshot; 2];
 
 fn is_marked(snapshot: &Snapshot) -> bool {
     snapshot.statistics.suspicion.is_some()
 }
 
-/// Snapshots name each other by time, because copies have other ids.
+/// Snapshots refer to each other by time, because copies have other ids.
 fn last_until<'s>(own: &[&'s Snapshot], time: Timestamp) -> Option<&'s Snapshot> {
     own.iter().copied().rfind(|one| one.time <= time)
 }
@@ -31,7 +31,7 @@ pub fn onsets<'s>(own: &[&'s Snapshot]) -> Vec<Onset<'s>> {
     all
 }
 
-/// The sound snapshots that the newest of `own` asks to be kept.
+/// The intact snapshots that the newest of `own` marks for retention.
 pub fn held<'s>(own: &[&'s Snapshot]) -> Vec<&'s Snapshot> {
     let Some((newest, older)) = own.split_last() else { return Vec::new() };
     let times = [newest.statistics.sound_until, newest.statistics.lost_after];
@@ -47,7 +47,8 @@ fn is_recent(own: &[&Snapshot], marked: &Snapshot, now: Timestamp) -> bool {
     marked.finished.plus(RECENT) > now || is_open(own, marked)
 }
 
-/// What somebody may yet have to look at: the onsets, and the eve of each alarm, which has most of a slow attack's files.
+/// The changes that a user may still need to review: each onset, and the last snapshot before each alarm, which still
+/// has most of the files after a slow attack.
 pub fn recent<'s>(own: &[&'s Snapshot], now: Timestamp) -> Vec<Onset<'s>> {
     let eves = own.windows(2).filter(|pair| !is_marked(pair[0]) && is_marked(pair[1]));
     let all = onsets(own).into_iter().chain(eves.map(|pair| [pair[0], pair[1]]));

@@ -1,4 +1,4 @@
-//! The note in which `prune` says which snapshots of a long ledger `latest` can mean, and whose they are.
+//! A note, written by `prune` for large ledgers, that lists the snapshots of each host that `latest` can refer to.
 //!
 //! A reader then need not fetch the others. The note could hide snapshots, so it is signed. It holds for one
 //! ledger only, and says nothing about later snapshots.

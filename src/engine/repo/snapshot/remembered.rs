@@ -1,8 +1,8 @@
-//! What this machine remembers of the snapshots that it made: the newest of each host, called the head.
+//! This machine's local record of the newest snapshot that it made for each host, called the head.
 //!
-//! Nothing in the store refers to a host's newest snapshot until the next backup or collection, so only this
-//! record shows that it is gone. A lost head is kept beside the new one until somebody acknowledges the loss.
-//! This file only keeps the records; `repo::census` judges them.
+//! Nothing in the store refers to a host's newest snapshot until the next backup or prune, so only this record shows
+//! that it is gone. A lost head is kept beside the new one until somebody acknowledges the loss. This file only keeps
+//! the records; `repo::census` evaluates them.
 
 use std::path::{Path, PathBuf};
 
@@ -27,7 +27,7 @@ pub struct Head {
     /// When the snapshot was committed, by this machine's clock.
     #[serde(default)]
     pub finished: Option<Timestamp>,
-    /// True once it was found missing, though no collection had deleted it. Later ones do not change that.
+    /// True once it was found missing, although no prune had deleted it. Later prunes do not reset this.
     #[serde(default)]
     pub is_lost: bool,
     /// The host's last snapshots before this one, newest first.
@@ -46,7 +46,7 @@ impl Head {
         atomic_write(&head_path(state_dir, host), &self.encode())
     }
 
-    /// This head as [`Self::set_aside`] has kept it, if it has.
+    /// The copy of this head that [`Self::set_aside`] saved, if any.
     pub(in crate::repo) fn as_set_aside(&self, state_dir: &Path, host: &str) -> Option<Self> {
         Self::load(&aside_path(state_dir, host, &self.id))
     }
@@ -57,7 +57,7 @@ impl Head {
         setbacks::note(written, "this machine may forget that a snapshot is missing");
     }
 
-    /// Records the census's verdict. If that fails, the next command reaches the same conclusion.
+    /// Records whether this head is lost. If that fails, the next command reaches the same conclusion.
     pub(in crate::repo) fn note(&self, state_dir: &Path, host: &str, is_lost: bool) {
         if !is_lost {
             let _ = remove_if_present(&aside_path(state_dir, host, &self.id));

@@ -1,9 +1,9 @@
 //! Sessions: the writer's part of the lock-free protocol.
 //!
-//! A session reads the newest epoch record, and then relies on the index, except for condemned or doomed
-//! packs. It stores packs, then segments, then its snapshot, which contains the record's number. Finally it
-//! rereads the newest record: a backup that garbage collection has invalidated restarts instead of reporting
-//! success. A separate session record makes collectors wait, but safety does not depend on it.
+//! A session reads the newest epoch record, and then relies on the index, except for condemned or doomed packs. It
+//! stores packs, then segments, then its snapshot, which contains the record's number. Finally it rereads the newest
+//! record: a backup that garbage collection has invalidated restarts instead of reporting success. A separate session
+//! record makes `prune` wait, but safety does not depend on it.
 
 use std::collections::HashMap;
 use std::fs;
@@ -34,15 +34,15 @@ use crate::sys::process::ProcessMark;
 
 pub const SESSIONS_PREFIX: &str = ObjectKind::Session.prefix();
 const SCHEMA: &str = "lifeboat.session/1";
-/// Follows the key in the note of a session that has announced its snapshot.
+/// Appended to the key in a session's local state file once the session has announced its snapshot.
 const ANNOUNCED: &str = "\nannounced";
 pub const SESSION_CONTEXT: &str = "session";
 
-/// How often a snapshot is begun anew while collections keep overtaking it.
+/// Maximum number of restarts of a backup that concurrent prunes keep invalidating.
 const RESTARTS_MAX: usize = 5;
 
-/// Runs `attempt` until no collection has overtaken it, which `is_overtaken` tells from its error. Each
-/// attempt begins its own session, and is told whether it is a restart.
+/// Runs `attempt` again while the predicate shows that a prune has invalidated it. Each attempt begins its own session,
+/// and its argument is true for a restart.
 pub fn until_valid<T, E>(
     mut attempt: impl FnMut(bool) -> Result<T, E>,
     is_overtaken: impl Fn(&E) -> bool,
@@ -63,12 +63,12 @@ pub struct SessionRecord {
     pub schema: String,
     pub id: SnapshotId,
     pub host: String,
-    /// When the session began; collectors use this to decide how long to wait.
+    /// When the session began; `prune` uses this to decide how long to wait.
     pub started: Timestamp,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub process: Option<ProcessMark>,
-    /// Makes this the record of no session. It says that the session with this id, which had announced its
-    /// snapshot, has ended without one that counts.
+    /// If set, this is a failure record instead of a running session: the session with this id announced its snapshot,
+    /// but ended without a valid one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<SnapshotId>,
 }
@@ -89,7 +89,7 @@ impl SessionRecord {
     }
 }
 
-/// Says that the session `id` has made no snapshot. The record is dated 1970, so that no release waits for it.
+/// Records that the session `id` made no snapshot. The record is dated 1970, so that no release waits for it.
 fn note_failure(client: &Client, keyring: &Keyring, host: &str, id: SnapshotId) -> Result<(), SessionError> {
     let (schema, own, host) = (SCHEMA.into(), snapshot::id_of(host, random_bytes()), host.to_owned());
     let record = SessionRecord {
@@ -115,7 +115,7 @@ pub fn unfinished(client: &Client, keyring: &Keyring) -> Result<HashMap<Snapshot
         };
         let read = record::decode::<SessionRecord>(keyring, SESSION_CONTEXT, &body).ok();
         let own = read.filter(|(record, signer)| signer.allows_host(&record.host));
-        // A host speaks only for its own sessions.
+        // A host may only report the failure of its own sessions.
         let failed =
             own.and_then(|(record, _)| record.failed.filter(|id| snapshot::belongs(&record.host, id)));
         found.extend(failed.map(|id| (id, key.to_owned())));
@@ -282,7 +282,7 @@ impl Session {
         self.note = Some(note);
     }
 
-    /// Ends the interrupted session that the note `left` names.
+    /// Ends the interrupted session named in `left`, the contents of its state file.
     fn withdraw(&self, left: &str) {
         let (key, is_announced) = left.strip_suffix(ANNOUNCED).map_or((left, false), |key| (key, true));
         if let (Some((host, id)), Ok(key)) = (parse_session_key(key), Key::new(key))
@@ -376,7 +376,7 @@ impl Session {
         stored
     }
 
-    /// Fails unless the stored `snapshot` counts. Any later collection will see it before deleting anything.
+    /// Fails unless the stored `snapshot` is valid. Any later prune will see it before deleting anything.
     fn confirm(&self, snapshot: &Snapshot) -> Result<(), SessionError> {
         let newest = epoch_store::newest_since(&self.client, &self.keyring, &self.standing.epoch)?;
         let (known, found) = (self.epoch, newest.number);
@@ -410,7 +410,7 @@ impl Session {
     /// Ends without a snapshot; the next backup uses the published segments.
     pub fn abandon(self) {
         let is_announced = self.is_announced.load(Ordering::Relaxed);
-        // If the failure cannot be noted, the session's own record stays, and explains as much.
+        // If the failure cannot be recorded, keep the session's own record, which also explains the missing snapshot.
         if !is_announced || note_failure(&self.client, &self.keyring, &self.host, self.id).is_ok() {
             self.end();
         }

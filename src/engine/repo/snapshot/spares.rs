@@ -1,7 +1,7 @@
-//! Lets the spare of a snapshot's record stand in for a record that is lost.
+//! Uses the redundant copy (spare) of a snapshot record in place of a lost record.
 //!
-//! A release that knows no spares deletes a record and leaves its spare. So a spare alone counts only if the
-//! records of `prune` show that no collection has given its snapshot up. If they cannot be read, it does not count.
+//! Older releases delete a record but leave its spare. So a spare without its record is used only if the records of
+//! `prune` are readable, and show that no prune has discarded the snapshot.
 
 use std::collections::HashSet;
 
@@ -18,12 +18,12 @@ use crate::store::key::Key;
 use crate::store::{ObjectMeta, side};
 use crate::sys::parallel;
 
-/// Lists the records below `folder`, with those that only their spares are left of. These can then be read.
+/// Lists the records below `folder`, including those of which only a spare is left. These can then be read.
 pub fn list(client: &Client, keyring: &Keyring, folder: &str) -> Result<Vec<ObjectMeta>, StoreError> {
     let (spares, listed) =
         client.beside(|| client.list(&format!("{}{folder}", side::PREFIX)), || client.list(folder));
     let mut listed = listed?;
-    // Without the spares, the census names a lost record as such.
+    // If the spares cannot be listed, a lost record is reported as lost.
     let lone = lone(&listed, spares.unwrap_or_default());
     let Some(Ok(records)) = (!lone.is_empty()).then(|| Records::read_collected(client, keyring)) else {
         return Ok(listed);
@@ -39,7 +39,7 @@ pub fn list(client: &Client, keyring: &Keyring, folder: &str) -> Result<Vec<Obje
 
 /// The `spares` whose records are not `listed`, each under its record's key.
 fn lone(listed: &[ObjectMeta], spares: Vec<ObjectMeta>) -> Vec<ObjectMeta> {
-    // A share that ignores case may spell the two folders of a host differently.
+    // A case-insensitive share may spell the two folders of a host differently.
     let spelled = |meta: &ObjectMeta| meta.key.as_str().to_ascii_lowercase();
     let stored: HashSet<String> = listed.iter().map(spelled).collect();
     let spared =
@@ -57,8 +57,8 @@ pub fn stands_in(
     let Some((host, id)) = parse_key(key.as_str()) else { return Ok(false) };
     let judge = |body: &Bytes| match decode(keyring, host, &id, body) {
         Ok(snapshot) if records.would_keep(&snapshot, &hash_of(body)) => Some(true),
-        // A release without spares may have missed the record, and collected its data. The snapshot is void then,
-        // and is listed only for the census to name the loss.
+        // A release without spares may have missed the record, and pruned its data. The snapshot is then void, and is
+        // listed only so that the loss is reported.
         Ok(snapshot) => Some(records.is_unseen_void(&Listed {
             id,
             host: host.into(),
@@ -66,7 +66,7 @@ pub fn stands_in(
             snapshot: Ok(snapshot),
         })),
         Err(SnapshotError::Damaged { .. }) => None,
-        // This key cannot read it, so it goes by what needs no reading.
+        // This key cannot decrypt the record, so decide by the ledger and the epoch number.
         Err(_) => Some(records.visibility.ledger.contains(&id) || records.visibility.epoch.number == 0),
     };
     Ok(client.get_mended(key, SNAPSHOT_MAX_BYTES, judge)?.unwrap_or(false))

@@ -1,11 +1,11 @@
 //! Distinguishes machines that share a host name, such as clones or containers called `localhost`.
 //!
-//! Each snapshot records its machine's ids, its kernel's host name, and the time of its first snapshot. A
-//! difference in any id or name counts. A reinstalled or renamed machine at first looks like a second one, but
-//! must still find its old snapshots. So machines that were active during the same period are always distinct,
-//! whereas a machine that started after another stopped is merged with it once the earlier one has been silent
-//! for two weeks. All code that groups snapshots by host uses this rule, so that retention, look-up and rescue
-//! agree. Clones that differ in nothing show by their [`Tally`].
+//! Each snapshot records its machine's ids, its kernel's host name, and the time of its first snapshot. A difference in
+//! any id or name counts. A reinstalled or renamed machine at first looks like a second one, but must still find its
+//! old snapshots. So machines that were active during the same period are always distinct, whereas a machine that
+//! started after another stopped is merged with it once the earlier one has been silent for two weeks. All code that
+//! groups snapshots by host uses this rule, so that retention, look-up and rescue agree. Otherwise identical clones are
+//! detected by their [`Tally`].
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs;
@@ -45,10 +45,10 @@ const NAME: char = '/';
 /// Separates the system id from the hardware id, which only root can read.
 const HARDWARE: char = '.';
 
-/// Counts the backups made with one state directory. Copies of the directory count on, each by itself.
+/// Counts the backups made with one state directory. Copies of the directory continue to count independently.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tally {
-    /// Random, and as old as the directory.
+    /// Random; generated with the first backup from this directory.
     pub token: String,
     pub count: u64,
 }
@@ -66,7 +66,7 @@ impl Tally {
 }
 
 impl Machine {
-    /// All that tells this machine from others, as [`is_same`] compares it.
+    /// The string that distinguishes this machine from others; compare with [`is_same`].
     pub fn identity(&self) -> String {
         self.name.as_ref().map_or_else(|| self.id.clone(), |name| format!("{}{NAME}{name}", self.id))
     }
@@ -108,7 +108,7 @@ fn new_id(state_dir: &Path) -> Option<String> {
     let new = hex::encode(&random_bytes::<16>());
     let (draft, file) = (state_dir.join(format!("{ID_FILE}-{new}")), state_dir.join(ID_FILE));
     create_private_dir(state_dir).and_then(|()| atomic_write(&draft, new.as_bytes())).ok()?;
-    // A link never replaces, so first backups that run side by side agree on one id.
+    // Creating a hard link never overwrites, so concurrent first backups agree on one id.
     if fs::hard_link(&draft, &file).is_err() && own_id(state_dir).is_none() {
         let _ = fs::rename(&draft, &file);
     }
@@ -215,8 +215,9 @@ pub fn distinguish<'a>(snapshots: impl Iterator<Item = &'a mut Snapshot>) {
     }
 }
 
-/// A machine that has lost its state directory has a new `since`, but numbers on from the store. If its clock is
-/// slow too, only the numbers show which snapshot is newer. So it gets its earlier `since`, which lets them count.
+/// A machine that has lost its state directory has a new `since`, but continues the sequence numbers from the store. If
+/// its clock is also slow, only those numbers show which snapshot is newer. So this restores its earlier `since`, which
+/// makes the numbers comparable.
 fn continue_numbering(snapshots: &mut [&mut Snapshot]) {
     let start = |machine: &Machine| (machine.identity(), machine.since.seconds);
     // The numbers of copies and rewritten snapshots are in the order in which those were made.
@@ -229,8 +230,8 @@ fn continue_numbering(snapshots: &mut [&mut Snapshot]) {
     for own in made.chunk_by(|(_, one), (_, next)| (&one.id, &one.name) == (&next.id, &next.name)) {
         let mut newest = own[0];
         for &(one, machine) in own {
-            // Numbering on from the store begins at the time of its newest record, in milliseconds. A merely higher
-            // number proves nothing: a machine that finds no records begins at 1, and they may come back.
+            // Numbering continued from the store begins at the time of its newest record, in milliseconds. A merely
+            // higher number proves nothing: a machine that finds no records begins at 1, and the records may reappear.
             let has_seen_newest = one.sequence / 1000 + 1 >= newest.0.time.seconds.unsigned_abs();
             if one.time >= newest.0.time {
                 newest = (one, machine);
@@ -246,8 +247,8 @@ fn continue_numbering(snapshots: &mut [&mut Snapshot]) {
     }
 }
 
-/// Leaves out the names of a machine that changes them all the time, as a container or a laptop may. Its tally
-/// rises all along, which that of clones does not.
+/// Leaves out the names of a machine that changes them all the time, as a container or a laptop may. Such a machine's
+/// backup counter rises monotonically, unlike that of a set of clones.
 fn drop_changing_names(snapshots: &mut [&mut Snapshot]) {
     let mut states: BTreeMap<(String, String), Vec<&mut Machine>> = BTreeMap::new();
     for machine in snapshots.iter_mut().filter_map(|one| one.machine.as_mut()) {

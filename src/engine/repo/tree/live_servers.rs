@@ -1,7 +1,7 @@
 //! Recognises the files of a database server that was running while they were read.
 //!
-//! Such a copy is not of one moment, and may not start. The marks are files that a server has only while it runs,
-//! so they tell the same in a directory and in a snapshot, also of a server in a container.
+//! Such a copy is inconsistent, and the server may not start from it. Detection uses files that exist only while a
+//! server runs, so it works on both directories and snapshots, and for servers in containers.
 
 use std::fmt;
 

@@ -145,7 +145,7 @@ pub struct Shortcut {
 }
 
 impl Shortcut {
-    /// What [`look_up`] finds, if the way leads only through directories; `None` leaves it to that.
+    /// Like [`look_up`], if the path leads only through directories. On `None`, the caller falls back on [`look_up`].
     pub fn find<E>(
         &mut self,
         root: &ChunkList,

@@ -26,7 +26,7 @@ pub fn main_of(log: &[u8]) -> Option<&[u8]> {
     LOGS.iter().find_map(|(end, _)| log.strip_suffix(end.as_bytes()))
 }
 
-/// The files on this machine that `dump` makes dispensable: none unless it is a whole dump of SQLite.
+/// The files on this machine that `dump` makes redundant: none unless it is a complete SQLite dump.
 pub fn dumped_files(dump: &Attachment) -> Vec<Vec<u8>> {
     let is_whole = dump.engine() == Some(Engine::Sqlite) && dump.fault.is_none();
     let Some(path) = dump.details.get("path").filter(|_| is_whole).map(Path::new) else { return Vec::new() };

@@ -1,7 +1,7 @@
-//! The epoch record by which a recovery takes back what a collection has given up.
+//! Writes the epoch record with which a recovery reverts what a prune has discarded.
 //!
-//! It is the only way for a void snapshot to count again, and the caller has brought back all of its data.
-//! Packs that were being deleted are condemned anew, so that the next collection looks at them again.
+//! This is the only way to make a void snapshot valid again; the caller must have recovered all of its data. Packs that
+//! were being deleted are condemned again, so that the next prune re-examines them.
 
 use std::collections::BTreeSet;
 
@@ -20,11 +20,11 @@ use crate::store::client::Client;
 pub struct Amendment {
     /// Void snapshots that enter the ledger.
     pub snapshots: Vec<Snapshot>,
-    /// The hashes of planted records that backups have followed. The gaps that they leave are no losses.
+    /// The hashes of forged records that later backups link to. The gaps that they leave are not losses.
     pub junk: Vec<ObjectHash>,
     /// Packs that the index names again, although they are gone.
     pub gone: Vec<PackName>,
-    /// Removed keys that sign again.
+    /// Removed keys that become valid again.
     pub keys: BTreeSet<PublicKey>,
 }
 
@@ -46,7 +46,7 @@ pub fn write(
     }
     let newest = epoch_store::decided(client, keyring)?;
     let (before, number) = (&newest.epoch, newest.next);
-    // The host stays, because it names the machine that may prune.
+    // Keep the previous record's host, which determines the machine that may prune.
     let mut epoch = epoch_store::successor(&newest, &before.host, now);
     epoch.closing.retain(|key| !amendment.keys.contains(key));
     epoch.revoked.retain(|key| !amendment.keys.contains(key));
@@ -69,6 +69,6 @@ pub fn write(
         let list = epoch_store::write_list(client, number, packs.into_iter().map(|name| name.0).collect())?;
         epoch = Epoch { doomed: None, ..epoch.condemn(list) };
     }
-    // A collection that runs meanwhile may be deleting what has come back, so the recovery has to start over.
+    // A concurrent prune may be deleting the recovered data, so the recovery has to start over.
     if epoch_store::write(client, keyring, &epoch)? { Ok(()) } else { Err(EpochError::Restless) }
 }

@@ -1,11 +1,10 @@
 //! Epoch records: the state of garbage collection, and the snapshots that are valid.
 //!
-//! Writers never wait for a collection, and nothing depends on clocks. Instead, a collection (`lifeboat
-//! prune`) advances through numbered records. First, packs are *condemned*: new backups store their chunks
-//! again. Next, the *floor* is raised: backups that began earlier are no longer acknowledged. Finally, packs
-//! that are still unneeded are *doomed*, deleted, and removed from the record. This file only defines the
-//! records and the order of steps. `epoch_store` does the I/O; `tests::simulation` tests the protocol with
-//! crashes and delays.
+//! Writers never wait for garbage collection, and nothing depends on clocks. Instead, a collection (`lifeboat prune`)
+//! advances through numbered records. First, packs are *condemned*: new backups store their chunks again. Next, the
+//! *floor* is raised: backups that began earlier are no longer acknowledged. Finally, packs that are still unneeded are
+//! *doomed*, deleted, and removed from the record. This file only defines the records and the order of steps.
+//! `epoch_store` does the I/O; `tests::simulation` tests the protocol with crashes and delays.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -29,7 +28,7 @@ pub const NUMBER_MAX: u64 = 99_999_999;
 pub struct Epoch {
     /// Always [`SCHEMA`].
     pub schema: String,
-    /// The number in the record's key. 0 is the state before the first collection and is never stored.
+    /// The number in the record's key. 0 is the state before the first prune and is never stored.
     pub number: u64,
     /// Random, so that no two maintainers ever write the same record.
     pub nonce: String,
@@ -49,10 +48,10 @@ pub struct Epoch {
     pub doomed: Option<ListName>,
     /// Accepted snapshots. A snapshot below `settled` or from a revoked key is valid only if listed here.
     pub ledger: Option<ListName>,
-    /// How far collections have seen each host's snapshots; see `repo::validity::heads`.
+    /// The highest sequence number that prunes have seen for each host; see `repo::validity::heads`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heads: Option<ListName>,
-    /// The snapshots that were protected at the last collection, or since; see `repo::census::protections`.
+    /// The snapshots that were protected at the last prune, or since; see `repo::census::protections`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub protected: BTreeSet<SnapshotId>,
     /// Signing keys being removed: only what they signed before the next record remains valid.
@@ -85,7 +84,7 @@ impl Epoch {
         } else if self.floor < self.since {
             Step::Raise
         } else {
-            // Raise the floor only once: two collectors that took turns raising it would never finish.
+            // Raise the floor only once: two prunes that took turns raising it would never finish.
             Step::Doom
         }
     }
@@ -132,7 +131,7 @@ impl Epoch {
         Self { doomed: None, ..self }
     }
 
-    /// Whether a collection has invalidated a backup that began in epoch `number`.
+    /// Whether a prune has invalidated a backup that began in epoch `number`.
     pub fn has_overtaken(&self, number: u64) -> bool {
         self.floor > number
     }

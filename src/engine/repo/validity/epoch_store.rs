@@ -99,7 +99,7 @@ pub fn newest(client: &Client, keyring: &Keyring) -> Result<Newest, EpochError> 
     newest_below(client, keyring, u64::MAX)
 }
 
-/// Like [`newest`], but passes over damaged records. Only for commands that must work despite them.
+/// Like [`newest`], but skips damaged records. Only for commands that must work despite them.
 pub fn newest_intact(client: &Client, keyring: &Keyring) -> Result<Epoch, EpochError> {
     let mut limit = u64::MAX;
     loop {
@@ -195,7 +195,7 @@ fn decode_record(keyring: &Keyring, number: u64, body: &[u8]) -> Result<Option<E
     Ok((certificate.role >= Role::Maintainer).then_some(epoch))
 }
 
-/// Whether `body` is a record that readers pass over, because no maintainer has signed it.
+/// Whether `body` is a record that readers ignore, because no maintainer has signed it.
 pub fn is_ignored(keyring: &Keyring, key: &str, body: &[u8]) -> bool {
     parse_record_key(key).is_some_and(|number| matches!(decode_record(keyring, number, body), Ok(None)))
 }
@@ -259,10 +259,10 @@ pub fn standing(client: &Client, keyring: &Keyring) -> Result<Standing, EpochErr
     })
 }
 
-/// Like [`standing`], with the number that the backup's snapshot must bear.
+/// Like [`standing`], with the number that the backup's snapshot must record.
 ///
-/// If the newest record is undecided, the backup begins as if it had read the one before as well: it avoids
-/// that record's packs too, and bears its number. That is safe whichever record wins.
+/// If the newest record is undecided, the backup begins as if it had read the one before as well: it avoids that
+/// record's packs too, and records its number. That is safe whichever record wins.
 pub fn standing_for_backup(client: &Client, keyring: &Keyring) -> Result<(Standing, u64), EpochError> {
     let mut standing = standing(client, keyring)?;
     let mut number = standing.epoch.number;

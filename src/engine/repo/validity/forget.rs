@@ -4,10 +4,10 @@
 //! are immutable: a decision is undone by another record that names it, so their order does not matter. A
 //! forgotten snapshot is hidden at once, and can be brought back until the next `prune` deletes its data.
 //!
-//! If a snapshot is both forgotten and protected, one decision was made without knowledge of the other.
-//! Protection wins: it can be released later, but deleted data does not come back. For the same reason an
-//! undo also cancels every forget that was made without knowledge of it. A `forget` that failed can leave its
-//! record on one replica, where `undelete` does not see it while that replica is away.
+//! If a snapshot is both forgotten and protected, one decision was made without knowledge of the other. Protection
+//! wins: it can be released later, but deleted data does not come back. For the same reason an undo also cancels every
+//! forget that was made without knowledge of it. A `forget` that failed can leave its record on one replica, where
+//! `undelete` does not see it while that replica is unreachable.
 
 use std::collections::{HashMap, HashSet};
 
@@ -107,7 +107,7 @@ impl DecisionError {
 pub struct Decisions {
     /// Decisions with a valid signature.
     pub all: Vec<Decision>,
-    /// Unverifiable records, with reasons. They block collection, because any of them could undo a forget.
+    /// Unverifiable records, with reasons. They block garbage collection, because any of them could undo a forget.
     pub damaged: Vec<(Key, String)>,
     undone: HashSet<(SnapshotId, SnapshotId)>,
     forgotten: HashSet<SnapshotId>,

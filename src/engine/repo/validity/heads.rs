@@ -1,8 +1,9 @@
-//! What collections have seen of each host's snapshots, and which records the last few have deleted.
+//! The heads list: the highest sequence number that prunes have seen for each host, and the records that recent prunes
+//! deleted.
 //!
-//! Once a collection has ended, a snapshot that it deleted and one that was lost before it look alike: both
-//! are missing and void. `repo::census` tells them apart by this list. A collector that writes only the
-//! hosts' entries copies the others unchanged, so the list also says how far its deletions are complete.
+//! After a prune, a snapshot that it deleted looks like one that was lost before it: both are missing and void.
+//! `repo::census` tells them apart by this list. Some writers update only the hosts' entries and copy the others
+//! unchanged, so the list also records the range of epochs for which its deletions are complete.
 
 use std::collections::HashMap;
 
@@ -16,17 +17,18 @@ use crate::store::client::Client;
 const BEGUN: &str = "";
 /// The entry that holds the lowest `epoch` of snapshots whose deletion the list is sure to show.
 const DELETIONS_FROM: &str = "deletions from";
-/// The entry that holds `settled` of the last collection that listed its deletions.
+/// The entry that holds `settled` of the last prune that listed its deletions.
 const DELETIONS_UNTIL: &str = "deletions until";
 
-/// Marks the entry of a deleted record. The other bits are `settled` of the collection that deleted it.
+/// Marks the entry of a deleted record. The other bits are `settled` of the prune that deleted it.
 const DELETED: u64 = 1 << 63;
-/// A deletion stays listed for this many epoch records: eight collections.
+/// A deletion stays listed for this many epoch records: eight prunes.
 const DELETIONS_KEPT: u64 = 32;
 
 #[derive(Clone, Debug)]
 pub struct Heads {
-    /// Numbers by the hash of a name: a host's as in keys, an unreadable snapshot's id, or one of the above.
+    /// Values keyed by the hash of a name: a host name as in object keys, an unreadable snapshot's id, or one of the
+    /// constants above.
     entries: HashMap<[u8; 8], u64>,
     /// `settled` of the epoch record that names the list.
     settled: u64,
@@ -41,7 +43,7 @@ fn deleted_name(record: &ObjectHash) -> String {
 }
 
 impl Heads {
-    /// A list that knows nothing of the snapshots that collections up to `epoch` have deleted.
+    /// A list that knows nothing of the snapshots that prunes up to `epoch` have deleted.
     pub(in crate::repo) fn begin(epoch: &Epoch) -> Self {
         Self { entries: [(hash(BEGUN), epoch.settled)].into(), settled: epoch.settled }
     }
@@ -62,38 +64,38 @@ impl Heads {
         self.entries.get(&hash(name)).copied()
     }
 
-    /// The highest sequence number that a collection has seen of `host`.
+    /// The highest sequence number that a prune has seen for `host`.
     pub(in crate::repo) fn highest(&self, host: &str) -> Option<u64> {
         self.entry(host)
     }
 
-    /// Whether the hosts' entries go back to the first collection.
+    /// Whether the hosts' entries go back to the first prune.
     pub(in crate::repo) fn is_from_the_start(&self) -> bool {
         self.entry(BEGUN) == Some(0)
     }
 
-    /// Whether a collection has seen the snapshot `id`, and could not read it.
+    /// Whether a prune has seen the snapshot `id`, and could not read it.
     pub(in crate::repo) fn saw_unreadable(&self, id: &SnapshotId) -> bool {
         self.entry(&id.to_string()).is_some()
     }
 
-    /// False if no collection can have seen the snapshot `id`, whose backup began in `epoch`.
+    /// False if no prune can have seen the snapshot `id`, whose backup began in `epoch`.
     pub(in crate::repo) fn covers(&self, host: &str, id: &SnapshotId, sequence: u64, epoch: u64) -> bool {
         self.highest(host) >= Some(sequence) || self.entry(BEGUN) > Some(epoch) || self.saw_unreadable(id)
     }
 
-    /// Whether one of the last collections has given up the record with this hash.
+    /// Whether a recent prune deleted the record with this hash.
     pub(in crate::repo) fn has_deleted(&self, record: &ObjectHash) -> bool {
         self.entry(&deleted_name(record)).is_some()
     }
 
-    /// The lowest `epoch` of snapshots for which [`Self::has_deleted`] misses no deletion; `None` if the last
-    /// collection has not listed its own.
+    /// The lowest `epoch` of snapshots for which [`Self::has_deleted`] misses no deletion; `None` if the last prune did
+    /// not list its deletions.
     pub(in crate::repo) fn deletions_from(&self) -> Option<u64> {
         self.entry(DELETIONS_FROM).filter(|_| self.entry(DELETIONS_UNTIL) == Some(self.settled))
     }
 
-    /// Turns this into the list of the next collection, which sets `settled`, and drops old deletions.
+    /// Turns this into the list of the next prune, which sets `settled`, and drops old deletions.
     pub(in crate::repo) fn advance(&mut self, settled: u64) {
         let oldest = settled.saturating_sub(DELETIONS_KEPT);
         let from = self.deletions_from().unwrap_or(self.settled).max(oldest);
@@ -112,7 +114,7 @@ impl Heads {
         self.see(&id.to_string(), 0);
     }
 
-    /// Records that this collection gives up the record with this hash.
+    /// Records that this prune deletes the record with this hash.
     pub(in crate::repo) fn see_deleted(&mut self, record: &ObjectHash) {
         self.see(&deleted_name(record), DELETED | self.settled);
     }

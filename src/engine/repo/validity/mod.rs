@@ -1,4 +1,4 @@
-//! The signed records that say which snapshots count: those of garbage collection, and decisions.
+//! The signed records that say which snapshots are valid: epoch records and user decisions.
 
 pub mod amend;
 pub mod epoch;

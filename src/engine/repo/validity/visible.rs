@@ -1,9 +1,9 @@
 //! Decides which snapshots are visible to readers.
 //!
-//! A snapshot is *void* if its signing key had been removed, or if a garbage collection overtook its backup,
-//! which was then never acknowledged and may lack chunks. It is *forgotten* if a maintainer decided so. All
-//! others are visible. A snapshot voided by a collection stays void if a copy of it reappears: only a
-//! recovery that has brought back its data can `amend` that.
+//! A snapshot is *void* if its signing key had been removed, or if a garbage collection invalidated its backup, which
+//! was then never acknowledged and may lack chunks. It is *forgotten* if a maintainer decided so. All others are
+//! visible. A snapshot voided by a collection stays void if a copy of it reappears: only a recovery that has brought
+//! back its data can `amend` that.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -43,8 +43,8 @@ impl Visibility {
         })
     }
 
-    /// Like [`Self::read`], but goes by the newest intact record if the newest is lost, and says so. Void
-    /// snapshots may then count, so this is only for reading them.
+    /// Like [`Self::read`], but falls back on the newest intact record if the newest is lost, and returns a warning.
+    /// Void snapshots may then appear valid, so this is only for reading them.
     pub fn read_past_damage(
         client: &Client,
         keyring: &Keyring,
@@ -80,9 +80,8 @@ impl Visibility {
         !self.is_void(&snapshot.id, snapshot.epoch) && !self.is_revoked(snapshot)
     }
 
-    /// True if `snapshot` is certain to stay valid when the current collection ends, which is not so if the
-    /// collection has overtaken its backup. The snapshot must have been stored before these records were
-    /// read.
+    /// True if `snapshot` is certain to stay valid when the current collection ends, which is not so if the collection
+    /// has invalidated its backup. The snapshot must have been stored before these records were read.
     pub fn is_decided(&self, snapshot: &Snapshot) -> bool {
         !self.epoch.has_overtaken(snapshot.epoch) || self.ledger.contains(&snapshot.id)
     }
@@ -94,7 +93,7 @@ impl Visibility {
         is_theirs && !self.ledger.contains(&snapshot.id)
     }
 
-    /// Whether `snapshot` is void only because its key was revoked, so the user can still vouch for it.
+    /// Whether `snapshot` is void only because its key was revoked, so the user can still accept it.
     pub fn can_admit(&self, snapshot: &Snapshot) -> bool {
         self.is_revoked(snapshot) && snapshot.epoch >= self.epoch.settled
     }

@@ -1,9 +1,9 @@
-//! Whose log may be replayed.
+//! Decides whose WAL may be replayed.
 //!
-//! Every writer may add to the log of any cluster, because a standby on another host has to continue it. But
-//! whoever writes a log decides what the recovered server holds. So a file counts only if its key still
-//! belongs to the repository, and is that of the base backup's host, of its group, or of a higher role. A backup from
-//! another machine names the host whose key it has found on the server; that counts too.
+//! Every writer may add to the WAL of any cluster, because a standby on another host has to continue it. But whoever
+//! writes the WAL controls the recovered server's data. So a file is accepted only if its signing key is still
+//! enrolled, and belongs to the base backup's host, to its group, or to a higher role. A backup taken from another
+//! machine records the host whose key it found on the server; that host is accepted too.
 
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
@@ -53,8 +53,8 @@ fn is_kin(signer: &Certificate, host: &str, group: Option<&String>) -> bool {
         || group.is_some() && group == signer.group.as_ref()
 }
 
-/// Why a log that is signed with `key`, a slot's contents, would not count for the backups that `repository`'s
-/// own key makes for `host`.
+/// Why WAL signed with `key` (a slot's contents) would be rejected for the backups that the key of `repository` makes
+/// for `host`.
 pub fn objection_to_key(
     repository: &Repository,
     key: &[u8],
@@ -73,10 +73,10 @@ pub fn objection_to_key(
     Ok((!is_kin).then(|| Objection::OtherHost { theirs: signer.host.clone(), own: host.to_owned() }))
 }
 
-/// Reads files of the log, and refuses those of other authors.
+/// Reads WAL files, and rejects those of untrusted authors.
 pub struct Reader<'a> {
     pub repository: &'a Repository,
-    /// `None` if the user vouches for every author.
+    /// `None` if the user trusts every author.
     members: Option<Members>,
     /// The snapshot with the base backup, where it is known.
     base: Option<&'a Snapshot>,
@@ -102,7 +102,7 @@ impl<'a> Reader<'a> {
             }
             (read, ..) => read?,
         };
-        // A history holds no data, and a timeline whose history is forged has no segments that count.
+        // A history file holds no data, and a timeline with a forged history has no trusted segments.
         match self.objection(&signer, stored).filter(|_| stored.summary.is_some()) {
             None => Ok(contents),
             Some(why) => Err(WalError::Untrusted { name: stored.name.clone(), label: signer.label, why }),

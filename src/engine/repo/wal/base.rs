@@ -1,4 +1,4 @@
-//! Base backups, as far as the log is concerned: where each lies in it, and how long it is to be kept.
+//! The WAL metadata of base backups: each one's position in the WAL, and how long the WAL must be kept.
 
 use std::ops::Deref;
 use std::path::Path;
@@ -18,14 +18,14 @@ use crate::repo::wal::name::{Lsn, of_micros};
 pub const SYSTEM: &str = "system_identifier";
 pub const FINISHED: &str = "finished_micros";
 pub const WINDOW: &str = "point_in_time_seconds";
-/// Present if another server has written the archived log at the backup's position.
+/// Present if another server has written the archived WAL at the backup's position.
 pub const APART: &str = "log_is_foreign";
 /// The host whose key the server archives with, if the backup was made from another machine.
 pub const ARCHIVER: &str = "archiver_host";
 /// The data directory, as the machine that made the backup sees it.
 pub const DIRECTORY: &str = "data_directory";
 
-/// Where a base backup lies in the log.
+/// Where a base backup lies in the WAL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
     pub system: u64,
@@ -35,20 +35,20 @@ pub struct Span {
     pub end: Lsn,
     pub finished: Timestamp,
     pub window: Option<Duration>,
-    /// True if the archived log does not follow it, although it has the same names.
+    /// True if the archived WAL does not continue this backup, although its segment names match.
     #[serde(default)]
     pub is_apart: bool,
-    /// The same for keys that vouch for each other's backups: a group, one host's, or all of higher roles.
+    /// A hash of the signer's trust group: a group, a single host, or all higher roles.
     #[serde(skip)]
     pub circle: [u8; 16],
-    /// The same for the backups of one database by one job of one host.
+    /// A hash of the host, job and database.
     #[serde(skip)]
     pub job: [u8; 16],
 }
 
 impl Span {
-    /// `None` unless `attachment` is a whole base backup with a known position. Earlier releases have not
-    /// recorded when it finished, for which `stored` stands in.
+    /// `None` unless `attachment` is a complete base backup with a known position. Earlier releases did not record when
+    /// it finished; `stored` is used instead.
     pub fn of(attachment: &Attachment, stored: Timestamp) -> Option<Self> {
         if !attachment.engine().is_some_and(Engine::is_base_backup) || attachment.fault.is_some() {
             return None;
@@ -117,7 +117,8 @@ impl<'a> Base<'a> {
     }
 }
 
-/// Parts of the omissions that concern the backup's own files. Stored backups have no other record of these.
+/// Substrings of the omission messages that concern the backup's own files. Stored backups have no other record of
+/// these.
 pub const DAMAGED: &str = "the server's own files are damaged";
 pub const LEFT_OUT: &str = "is left out: it leads to nothing that the server owns";
 

@@ -1,7 +1,7 @@
-//! Reads `global/pg_control`, and the limits of a server that it and the log record.
+//! Reads `global/pg_control`, and the server limits recorded in that file and in the WAL.
 //!
-//! The file's first fields have not moved since version 12. The others are found from the test value for
-//! floating-point numbers that follows them, and the checksum by trying each place.
+//! The file's first fields have not moved since version 12. The others are found from the test value for floating-point
+//! numbers that follows them, and the checksum by trying each offset.
 
 use crc_fast::{CrcAlgorithm, checksum};
 
@@ -23,7 +23,7 @@ fn number(bytes: &[u8], at: usize) -> Option<u32> {
     field(bytes, at).map(u32::from_le_bytes)
 }
 
-/// The settings that a server writes to its log whenever they change, because a replay depends on them.
+/// The settings that a server writes to its WAL whenever they change, because a replay depends on them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits([u32; 8]);
 
@@ -44,7 +44,7 @@ impl Limits {
         Self::at(data, 0, [20, 24, 25])
     }
 
-    /// `counts` is where the five numbers begin; the others are the places of the level and the two switches.
+    /// `counts` is where the five numbers begin; the others are the offsets of the level and the two switches.
     fn at(bytes: &[u8], counts: usize, [level, hints, times]: [usize; 3]) -> Option<Self> {
         let count = |index: usize| number(bytes, counts + 4 * index);
         let switch = |at: usize| bytes.get(at).copied().map(u32::from);

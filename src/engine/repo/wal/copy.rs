@@ -1,4 +1,4 @@
-//! Copies the log that base backups need into another repository, where it gets that repository's keys.
+//! Copies the WAL that base backups need to another repository, re-encrypting it with that repository's keys.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ use crate::repo::wal::stream::ahead;
 use crate::repo::wal::window::{expired, reach};
 use crate::sys::parallel;
 
-/// What a copy of logs has done, or would do.
+/// What a WAL copy has done, or would do.
 #[derive(Debug, Default)]
 pub struct Copied {
     pub pushed: Pushed,
@@ -26,8 +26,8 @@ pub struct Copied {
     pub failures: Vec<WalError>,
 }
 
-/// Copies what the base backups in `snapshots` need, and `target` lacks. The copies bear the target's
-/// signature, so the log of an author who is not trusted here is left out.
+/// Copies what the base backups in `snapshots` need, and `target` lacks. The copies are signed with the target's key,
+/// so WAL from untrusted authors is skipped.
 pub fn copy(
     (source, target): (&IndexedRepository, &Repository),
     snapshots: &[Snapshot],

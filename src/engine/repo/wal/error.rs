@@ -1,4 +1,4 @@
-//! Why the log cannot be stored, read or replayed to a target.
+//! Why the WAL cannot be stored, read or replayed to a target.
 
 use crate::base::error_kind::ErrorKind;
 use crate::repo::config::ConfigError;
@@ -48,13 +48,13 @@ pub enum WalError {
         "this key was removed from the repository; `lifeboat wal setup --apply` gives the server a new one"
     )]
     Removed,
-    /// The log ends before the target.
+    /// The WAL ends before the target.
     #[error("{0}")]
     Beyond(String),
     /// No base backup precedes the target on its timeline.
     #[error("{0}")]
     NoBase(String),
-    /// The target names no place in the log, or several.
+    /// The target matches no position in the WAL, or several.
     #[error("{0}")]
     Unclear(String),
     #[error(

@@ -1,8 +1,8 @@
-//! Fetches one file of the log, as PostgreSQL's `restore_command`.
+//! Fetches one WAL file, as PostgreSQL's `restore_command`.
 //!
-//! The server takes "there is no such file" for the end of the log, and opens for business. So that answer is
-//! given only for a file that is known to be absent, with none after it. The next segments are fetched too,
-//! into a directory of ours; only the server may put files into `pg_wal`.
+//! The server takes "there is no such file" as the end of the WAL, and starts accepting connections. So that answer is
+//! given only for a file that is known to be absent, with none after it. The next segments are fetched too, into a
+//! directory of ours; only the server may put files into `pg_wal`.
 
 use std::fs;
 use std::io::Write as _;
@@ -24,8 +24,8 @@ const BATCH_MIN: usize = 8;
 pub struct Spool(PathBuf);
 
 impl Spool {
-    /// `whose` tells servers and repositories apart. The files are not synced, so they count only until the
-    /// machine restarts; `None` if that cannot be told.
+    /// `whose` tells servers and repositories apart. The files are not synced, so they count only until the machine
+    /// restarts; `None` if the boot id is unavailable.
     pub fn new(cache: &Path, whose: &str) -> Option<Self> {
         let short = |text: &str| blake3::hash(text.as_bytes()).to_hex()[..16].to_owned();
         Some(Self(cache.join("wal-fetched").join(short(whose)).join(short(&process::boot_id()?))))
@@ -44,7 +44,7 @@ impl Spool {
     }
 }
 
-/// Writes the file `name` of `system` to `to`. Returns false if the log ends before it.
+/// Writes the file `name` of `system` to `to`. Returns false if the WAL ends before it.
 pub fn fetch(
     reader: &Reader<'_>,
     system: u64,
@@ -91,7 +91,7 @@ enum Absence {
     Arrived(Stored),
 }
 
-/// Fails unless the log really ends before `file`.
+/// Fails unless the WAL really ends before `file`.
 fn absent(reader: &Reader<'_>, system: u64, name: &str, file: File) -> Result<Absence, WalError> {
     let (client, log) = (reader.repository.client(), Log::load(reader.repository, system)?);
     if let Some((stored, _)) = log.files.iter().find(|(stored, _)| stored.name == name) {

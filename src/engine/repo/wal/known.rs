@@ -1,7 +1,7 @@
-//! Adds a file to the log, given what the repository has under its name.
+//! Adds a file to the WAL archive, taking into account what is already stored under its name.
 //!
-//! Other contents under that name mean that two servers write one timeline, and the second must be stopped. But
-//! an object that no member has written must stop nobody, and a damaged one must make way for a sound one.
+//! Other contents under that name mean that two servers write one timeline, and the second must be stopped. But a
+//! forged object must not block archiving, and a damaged one must be replaceable by an intact one.
 
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::open::Repository;
@@ -13,7 +13,7 @@ use crate::store::ObjectMeta;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 
-/// How many earlier files show whether a log is written with marks.
+/// How many earlier files are checked to find out whether this WAL's objects have authentication marks.
 const WITNESSES: usize = 4;
 
 /// What was stored.
@@ -30,7 +30,7 @@ impl Pushed {
     }
 }
 
-/// The object for a file.
+/// The key under which a file is stored, or is to be stored.
 #[derive(Clone, Debug)]
 pub enum Room {
     Taken(Key),
@@ -45,7 +45,7 @@ pub struct Known {
 }
 
 impl Known {
-    /// Where `new` is, or is to be stored; an error if a member has stored other contents under its name.
+    /// Where `new` is, or is to be stored; an error if an enrolled key has stored other contents under its name.
     pub fn room(&self, repository: &Repository, new: &Stored) -> Result<Room, WalError> {
         let named: Vec<_> = self.files.iter().filter(|(stored, _)| stored.name == new.name).collect();
         let known = if named.is_empty() { Default::default() } else { damage::load(repository) };
@@ -73,7 +73,8 @@ impl Known {
         }
     }
 
-    /// For a key that cannot open `rival`: true if it lacks the mark that the files before it have.
+    /// For a key that cannot decrypt the existing object: true if that object lacks the authentication mark that
+    /// earlier files have.
     fn is_forged(&self, repository: &Repository, rival: &Stored, size: u64) -> Result<bool, WalError> {
         let can_read = object::identities(repository.keyring(), rival.file).is_ok();
         if can_read || object::is_marked(repository, rival, size)? {
@@ -88,7 +89,7 @@ impl Known {
         Ok(false)
     }
 
-    /// Makes `plain` durable in `room`. `packed` is the plaintext for its usual key, if that is at hand.
+    /// Stores `plain` durably at its destination. `packed` is the plaintext for its usual key, if already computed.
     pub fn store(
         &self,
         repository: &Repository,
@@ -133,7 +134,7 @@ impl Known {
         Ok(Pushed::default())
     }
 
-    /// [`Known::room`], then [`Known::store`].
+    /// Finds the destination of `plain`, and stores it there.
     pub fn add(
         &self,
         repository: &Repository,

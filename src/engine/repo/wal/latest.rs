@@ -1,15 +1,15 @@
 //! Which timeline `latest` means.
 //!
-//! After a recovery, one timeline takes over from another, and the newer one is meant. After a failover the old
-//! primary may come back, and then two servers write: nothing in the log tells which of them people use. A later
-//! base backup does, because the job has chosen its server.
+//! After a recovery, one timeline takes over from another, and the newer one is meant. After a failover the old primary
+//! may come back, and then two servers write: nothing in the WAL shows which of them people use. A later base backup
+//! does, because the job has chosen its server.
 
 use crate::base::time::Timestamp;
 use crate::repo::wal::base::Span;
 use crate::repo::wal::log::{Line, Log};
 use crate::repo::wal::target::exact;
 
-/// Another timeline that `latest` passes over.
+/// Another timeline that `latest` does not follow.
 #[derive(Clone, Debug)]
 pub struct Rival<'a> {
     pub line: &'a Line,
@@ -19,7 +19,7 @@ pub struct Rival<'a> {
     pub is_open: bool,
 }
 
-/// The line that was written last, to judge by its commits and its `bases`; of equals the highest.
+/// The timeline that was written last, going by its commits and its `bases`. Ties go to the highest timeline.
 pub fn newest<'a>(log: &'a Log, bases: &[Span]) -> Option<&'a Line> {
     log.lines.iter().max_by_key(|line| {
         let on_line = bases.iter().filter(|base| line.has(base)).map(|base| base.finished);
@@ -50,7 +50,7 @@ pub fn rivals<'a>(log: &'a Log, chosen: &Line, bases: &[Span]) -> Vec<Rival<'a>>
 }
 
 impl Rival<'_> {
-    /// Why `latest` has no one meaning.
+    /// Why `latest` is ambiguous.
     pub fn question(&self, log: &Log, chosen: &Line) -> String {
         let until = |last: Option<Timestamp>| {
             last.map(|last| format!(" (until {})", exact(last))).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! What the files of a server on this machine tell of its log, which no listing of the repository does.
+//! Reads WAL state that a repository listing cannot show from the files of a local server.
 
 use std::fs;
 use std::io::Read as _;
@@ -20,7 +20,7 @@ pub fn system_of(data: &Path) -> Result<u64, WalError> {
     Ok(u64::from_le_bytes(bytes))
 }
 
-/// The names of the files that wait in the log directory `dir`, in order.
+/// The names of the files that are waiting to be archived in the WAL directory `dir`, in order.
 pub fn waiting(dir: &Path) -> std::io::Result<Vec<String>> {
     let entries = fs::read_dir(dir.join("archive_status"))?.flatten();
     let name = |entry: fs::DirEntry| Some(entry.file_name().to_str()?.strip_suffix(".ready")?.to_owned());
@@ -38,8 +38,8 @@ fn size_bits(path: &Path, system: u64) -> Option<u32> {
     (start[24..] == system.to_le_bytes() && SIZE_BITS.contains(&bits)).then_some(bits)
 }
 
-/// The segments of `system` in the log directory `dir`, of `timeline` or a later one and from the position `from`
-/// on, that have one of `marks`, such as `.done`.
+/// The segments of `system` in the WAL directory `dir`, of `timeline` or a later one and from the position `from` on,
+/// that have one of the given archive statuses, such as `.done`.
 pub fn marked(dir: &Path, system: u64, (timeline, from): (u32, Lsn), marks: &[&str]) -> Vec<String> {
     let is_wanted = |name: &String| {
         let Some(File::Segment(place)) = File::parse(name) else { return false };
@@ -57,7 +57,7 @@ pub fn marked(dir: &Path, system: u64, (timeline, from): (u32, Lsn), marks: &[&s
 }
 
 /// The segment before the last checkpoint of the cluster in `data`, if that follows `from` on `timeline` and does not
-/// wait to be archived. The server may have removed it long ago, with its mark.
+/// wait to be archived. The server may have removed it long ago, with its status file.
 pub fn passed(data: &Path, system: u64, (timeline, from): (u32, Lsn)) -> Option<String> {
     let control = Control::of(&read_bounded(&data.join("global/pg_control"), 64 << 10).ok()?)?;
     let dir = data.join("pg_wal");

@@ -1,7 +1,7 @@
 //! Turns the target of a recovery into a base backup, a timeline, and the record at which to stop.
 //!
-//! The keys of the segments say roughly where a target lies; the few segments there are then read. A target
-//! that the log does not clearly reach is refused.
+//! The keys of the segments say roughly where a target lies; the few segments there are then read. A target that the
+//! WAL does not clearly reach is refused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -38,10 +38,10 @@ pub struct Stop {
     pub stretch: Stretch,
     /// The beginning of the last record to replay; `None` to stop as soon as the base backup is consistent.
     pub record: Option<Lsn>,
-    /// The last transaction that is replayed; `None` if the log has none after the base backup.
+    /// The last transaction that is replayed; `None` if the WAL has none after the base backup.
     pub last: Option<Commit>,
     pub segments: u64,
-    /// What else the log has that the user may have meant.
+    /// What else the WAL has that the user may have meant.
     pub remarks: Vec<String>,
     /// The latest time that the recovered server has seen.
     moment: Timestamp,
@@ -64,7 +64,7 @@ pub struct Search<'a, 'b> {
     pub reader: &'a Reader<'a>,
     /// The base backups to choose from, oldest first.
     pub bases: &'a [Base<'b>],
-    /// Further base backups. Each shows that the log before its end has all transactions up to its time.
+    /// Further base backups. Each shows that the WAL before its end has all transactions up to its time.
     pub witnesses: &'a [Span],
     pub interrupt: &'a Interrupt,
 }
@@ -193,7 +193,7 @@ impl<'b> Search<'_, 'b> {
         self.on_line(line, of_micros(first + offset as i64))
     }
 
-    /// The one line that has `position`, if any has.
+    /// The only timeline that has `position`, if any has.
     fn line_of<'l>(&self, lines: &[&'l Line], position: Lsn) -> Result<Option<&'l Line>, WalError> {
         let number = position.segment_before(self.log.size_bits);
         let having = lines.iter().filter(|line| self.log.segment(line, number).is_some());
@@ -229,7 +229,7 @@ impl<'b> Search<'_, 'b> {
             let worst = failed.into_iter().map(|(_, error)| error).max_by_key(|error| !is_plain(error));
             return Err(worst.unwrap_or_else(|| WalError::Unclear("the WAL is empty".into())));
         };
-        // An ancestor that cannot be followed may have been in use then.
+        // An unreadable earlier timeline may cover the target time.
         let hides = |(timeline, error): &(u32, WalError)| *timeline < line.timeline && !is_plain(error);
         if let Some((_, error)) = failed.into_iter().find(hides) {
             return Err(error);
@@ -326,9 +326,9 @@ impl<'b> Search<'_, 'b> {
         }
     }
 
-    /// Finds the stop before the first record that `is_past` the target, in the segments up to `last`. Also
-    /// returns where that record begins. Times are not quite in the order of the log, so a record of two-phase commit
-    /// is not past the target if a commit that is wanted follows it.
+    /// Finds the stop before the first record that `is_past` the target, in the segments up to `last`. Also returns
+    /// where that record begins. Times are not quite in WAL order, so a record of two-phase commit is not past the
+    /// target if a commit that is wanted follows it.
     ///
     /// A record for which `is_past` has no answer is replayed only if a wanted one follows it: `DROP DATABASE` and
     /// `setval` take effect before their commit, in records that have no time.

@@ -1,4 +1,4 @@
-//! The archived log of one cluster, from a listing: its files, its timelines, and the segments along each.
+//! The archived WAL of one cluster, from a listing: its files, its timelines, and the segments along each.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -20,10 +20,10 @@ use crate::text::format;
 
 /// PostgreSQL's default: 16 MiB.
 const USUAL_SIZE_BITS: u32 = 24;
-/// How many of a timeline's last objects are asked for their mark.
+/// How many of a timeline's last objects are checked for an authentication mark.
 const ENDS_MAX: usize = 4;
 
-/// A timeline with its ancestors: the one way from the beginning of the log to the end of that timeline.
+/// A timeline with its ancestors: the path from the beginning of the WAL to the end of that timeline.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
     pub timeline: u32,
@@ -53,7 +53,7 @@ impl Line {
         found.map_or(self.timeline, |(own, _)| *own)
     }
 
-    /// Where this line and `other` part; `None` if they are not known to have any past in common.
+    /// Where this timeline and `other` diverge; `None` if they have no known common ancestor.
     pub fn fork(&self, other: &Line) -> Option<Lsn> {
         let stations =
             |line: &Line| line.ancestors.iter().copied().chain([(line.timeline, Lsn(u64::MAX))]).collect();
@@ -62,7 +62,7 @@ impl Line {
         common.map(|(one, other)| one.1.min(other.1)).last()
     }
 
-    /// True if a recovery along this line can start from `base`.
+    /// True if a recovery along this timeline can start from `base`.
     pub fn has(&self, base: &Span) -> bool {
         self.writer_of(base.end) == base.timeline
     }
@@ -74,8 +74,8 @@ pub struct Gap {
     /// The first of them.
     pub name: String,
     pub numbers: RangeInclusive<u64>,
-    /// When the segment after them was stored, or the base backup that ends in them; `None` if they are known
-    /// not to be on their way.
+    /// When the segment after them was stored, or the base backup that ends in them; `None` if they are known not to be
+    /// in flight.
     pub followed: Option<Timestamp>,
     pub flaw: Flaw,
 }
@@ -87,7 +87,7 @@ pub enum Flaw {
     Unsound,
     /// The server has left changes out of it.
     Minimal,
-    /// Another server has written the log in which a base backup lies.
+    /// Another server has written the WAL in which a base backup lies.
     Foreign,
 }
 
@@ -119,15 +119,16 @@ pub struct Log {
     pub damaged: BTreeMap<String, String>,
     /// The keys of all objects that are known to be damaged or forged, each with the reason; see [`Log::judged`].
     pub unsound: BTreeMap<String, String>,
-    /// The segments that a server on this machine counts as archived, and which are therefore not on their way.
+    /// The segments that a server on this machine counts as archived, and which are therefore not in flight.
     archived: BTreeSet<String>,
     /// The last segment that was stored, if it is lost.
     lost_end: Option<File>,
-    /// Indices into `files`, by timeline and number; that of a sound object, if there is one.
+    /// Indices into `files`, by timeline and number; that of an intact object, if there is one.
     segments: BTreeMap<(u32, u64), usize>,
 }
 
-/// The position up to which a member is known to have archived `timeline`; anybody may plant an object further on.
+/// The position up to which an enrolled key is known to have archived `timeline`; anybody could forge an object further
+/// on.
 pub fn end_of(repository: &Repository, system: u64, timeline: u32) -> Result<Lsn, WalError> {
     let log = Log::load(repository, system)?;
     for ((_, number), at) in log.segments.range((timeline, 0)..=(timeline, u64::MAX)).rev().take(ENDS_MAX) {
@@ -146,20 +147,20 @@ pub fn is_stored(repository: &Repository, system: u64, name: &str) -> Result<boo
 }
 
 impl Log {
-    /// The log of `system`, which may be empty.
+    /// The WAL archive of `system`, which may be empty.
     pub fn load(repository: &Repository, system: u64) -> Result<Self, WalError> {
         let (listed, lost) = lost_end::list(repository.client(), &format!("{PREFIX}{system}/"))?;
         let files = listed.into_iter().filter_map(|meta| Some((Stored::parse(&meta.key)?, meta)));
         Ok(Self::read(repository, system, files.collect())?.with_lost(&lost))
     }
 
-    /// The logs of all clusters.
+    /// The WAL archives of all clusters.
     pub fn all(repository: &Repository) -> Result<Vec<Self>, WalError> {
         let (listed, lost) = lost_end::list(repository.client(), PREFIX)?;
         Ok(Self::among(repository, listed)?.into_iter().map(|log| log.with_lost(&lost)).collect())
     }
 
-    /// The logs of all clusters, [`judged`](Log::judged), and with what `bases` and their servers tell.
+    /// The WAL archives of all clusters, validated, and extended with what is known from `bases` and their servers.
     pub fn all_judged(repository: &Repository, bases: &[Base<'_>]) -> Result<Vec<Self>, WalError> {
         let newest: BTreeMap<u64, &Base<'_>> = bases.iter().map(|base| (base.system, base)).collect();
         let mut marks: BTreeMap<u64, BTreeSet<String>> =
@@ -171,7 +172,7 @@ impl Log {
         Self::all(repository)?.into_iter().map(judge).collect()
     }
 
-    /// The logs that the objects `listed` make up. They are sorted by key.
+    /// The WAL archives that the objects `listed` make up. They are sorted by key.
     pub fn among(
         repository: &Repository,
         listed: impl IntoIterator<Item = ObjectMeta>,
@@ -210,8 +211,8 @@ impl Log {
         Ok(Self { damaged, ..log })
     }
 
-    /// The log as a recovery would find it, which is the one that every answer about recoveries is taken from.
-    /// Objects that share a name, or were found damaged before, are read, if the key can.
+    /// The archive as a recovery would find it; use this for any question about recoverability. Reads the objects that
+    /// share a name or were found damaged before, if the key can decrypt them.
     pub fn judged(self, repository: &Repository) -> Result<Self, WalError> {
         let known = damage::load(repository);
         let pairs = self.files.windows(2).filter(|pair| pair[0].0.name == pair[1].0.name);
@@ -227,7 +228,7 @@ impl Log {
         Ok(self.without(unsound))
     }
 
-    /// This log, in which the objects `unsound` count only where nothing takes their place.
+    /// Marks the given objects as invalid, so that each is used only if no intact object has its name.
     pub fn without(mut self, unsound: BTreeMap<String, String>) -> Self {
         self.unsound.extend(unsound);
         let sound = || self.files.iter().enumerate().filter(|(_, (stored, _))| self.is_sound(stored));
@@ -294,7 +295,7 @@ impl Log {
             .without(BTreeMap::new())
     }
 
-    /// Adds the timelines of `bases` that have left nothing in the log.
+    /// Adds the timelines of `bases` that have no files in the archive.
     pub fn with_lines_of(mut self, bases: &[Span]) -> Self {
         for base in bases.iter().filter(|base| base.system == self.system) {
             if !self.lines.iter().any(|line| line.timeline == base.timeline) {
@@ -305,7 +306,7 @@ impl Log {
         self
     }
 
-    /// The object of the file `name`; a sound one, if there is any.
+    /// The object of the file `name`; an intact one, if there is any.
     pub fn file(&self, name: &str) -> Option<&Stored> {
         // No name has a hyphen, so the keys of one name lie together.
         let prefix = format!("{}{name}-", folder_of(self.system, name));

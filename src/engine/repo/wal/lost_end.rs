@@ -1,7 +1,7 @@
-//! Notices that the newest segments of a log are lost, by the side files that they have left.
+//! Detects the loss of the newest WAL segments from the sidecars that they left behind.
 //!
-//! A log without its end has no gap, and a recovery would pass for complete. Releases without side files leave
-//! some behind too, but they delete the start of a timeline or all of it, and never the end of the newest.
+//! A truncated WAL has no gap, so a recovery would appear complete. Releases that predate sidecars also leave orphans,
+//! but they delete the start of a timeline or all of it, never the end of the newest.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::{ObjectMeta, side};
 
-/// Lists the log below `prefix`, and the segments that are lost at the end of each cluster's.
+/// Lists the WAL below `prefix`, and the segments that are lost at the end of each cluster's WAL.
 pub fn list(client: &Client, prefix: &str) -> Result<(Vec<ObjectMeta>, Vec<Stored>), StoreError> {
     let (sides, listed) =
         client.beside(|| client.list(&format!("{}{prefix}", side::PREFIX)), || client.list(prefix));
@@ -21,7 +21,8 @@ pub fn list(client: &Client, prefix: &str) -> Result<(Vec<ObjectMeta>, Vec<Store
     Ok((listed, lost))
 }
 
-/// The segments that have one of `sides`, and follow the last that is `listed`. Both may hold other objects too.
+/// The segments that have a sidecar in the second listing, and follow the last that is `listed`. Both may hold other
+/// objects too.
 pub fn among(listed: &[ObjectMeta], sides: &[ObjectMeta]) -> Vec<Stored> {
     let is_segment = |one: &Stored| one.summary.is_some();
     let stored = listed.iter().filter_map(|meta| Stored::parse(&meta.key)).filter(is_segment);

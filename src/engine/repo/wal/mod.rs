@@ -1,11 +1,11 @@
-//! PostgreSQL's write-ahead log, kept beside the snapshots: one sealed object for each file of the log.
+//! PostgreSQL's write-ahead log, kept beside the snapshots: one sealed object for each WAL file.
 //!
-//! An object's key holds a keyed hash of its contents, and the time of its last commit (`name`). So a listing
-//! is enough to tell a repeated file from a conflicting one, to find gaps, and to know which segment holds a
-//! moment; none of that needs a key that can read the log.
+//! An object's key holds a keyed hash of its contents, and the time of its last commit (`name`). So a listing is enough
+//! to tell a repeated file from a conflicting one, to find gaps, and to know which segment holds a moment; none of that
+//! needs a key that can read the WAL.
 //!
-//! Every target of a recovery becomes a position in the log before a server starts (`locate`). A recovery
-//! that ends anywhere else has failed, whatever the server says.
+//! Every target of a recovery becomes a WAL position before a server starts (`locate`). A recovery that ends anywhere
+//! else has failed, whatever the server says.
 
 pub mod authors;
 pub mod base;

@@ -1,4 +1,4 @@
-//! Positions in the log, the names of its files, and the keys under which they are stored.
+//! WAL positions, WAL file names, and the keys under which they are stored.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -17,7 +17,7 @@ pub const SIZE_BITS: RangeInclusive<u32> = 20..=30;
 /// The folder of the files that describe timelines.
 pub const HISTORIES: &str = "history";
 
-/// A position in the log, in bytes; written `0/16B3748`.
+/// A position in the WAL, in bytes; written `0/16B3748`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Lsn(pub u64);
@@ -63,7 +63,7 @@ fn number(digits: &str) -> Option<u32> {
     u32::from_str_radix(digits, 16).ok().filter(|_| digits.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
-/// The place that begins the name of a segment.
+/// The timeline and segment number at the start of a segment's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Place {
     pub timeline: u32,
@@ -72,7 +72,7 @@ pub struct Place {
 }
 
 impl Place {
-    /// The segment's number, counted from the beginning of the log.
+    /// The segment's number, counted from the beginning of the WAL.
     pub fn number(self, size_bits: u32) -> u64 {
         (u64::from(self.high) << (32 - size_bits)) + u64::from(self.low)
     }
@@ -124,7 +124,7 @@ pub fn history_name(timeline: u32) -> String {
     format!("{timeline:08X}.history")
 }
 
-/// The prefix of the keys for the file `name`. A folder holds 4 GiB of log, so that it is quickly listed.
+/// The prefix of the keys for the file `name`. A folder holds 4 GiB of WAL, so that it is quickly listed.
 pub fn folder_of(system: u64, name: &str) -> String {
     let folder = if name.ends_with(".history") { HISTORIES } else { name.get(..16).unwrap_or(name) };
     format!("{PREFIX}{system}/{folder}/")
@@ -138,11 +138,11 @@ pub struct Summary {
     pub last_commit: Option<Timestamp>,
     /// True if a restore point begins in the segment, or may.
     pub has_point: bool,
-    /// True if the server has begun to run with `wal_level = minimal`, and so has left changes out of its log.
+    /// True if the server has begun to run with `wal_level = minimal`, and so has left changes out of its WAL.
     pub is_minimal: bool,
 }
 
-/// A file of the log in the repository, as its key describes it.
+/// A WAL file in the repository, as its key describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stored {
     pub key: Key,

@@ -1,4 +1,4 @@
-//! The object that holds one file of the log: zstd frames, a signed record in the padding, and the seal.
+//! The object that holds one WAL file: zstd frames and a signed record in the padding, encrypted with age.
 //!
 //! `age -d | zstd -d` gives the file back. The record names the object's key, so that nobody can put one
 //! segment in the place of another. Every role can read the history of a timeline, which holds no data, and
@@ -34,9 +34,9 @@ const SIGN_CONTEXT: &str = "wal";
 /// The largest segment.
 pub const FILE_MAX_BYTES: u64 = 1 << 30;
 pub const OBJECT_MAX_BYTES: u64 = FILE_MAX_BYTES + (FILE_MAX_BYTES >> 3);
-/// A frame's share of the file. Frames are compressed side by side.
+/// Uncompressed bytes per frame. Frames are compressed in parallel.
 const FRAME_BYTES: usize = 4 << 20;
-/// The log is full of short repeats, which the fastest level finds nearly as well as the default.
+/// WAL is full of short repeats, which the fastest level finds nearly as well as the default.
 const LEVEL: i32 = 1;
 
 #[derive(Serialize, Deserialize)]
@@ -47,7 +47,7 @@ struct Statement {
     digest: String,
 }
 
-/// A file of the log, with its key in one repository.
+/// A WAL file, with its key in one repository.
 pub struct Plain {
     pub stored: Stored,
     contents: Vec<u8>,
@@ -61,7 +61,8 @@ fn digest(keyring: &Keyring, contents: &[u8]) -> [u8; 32] {
     *blake3::keyed_hash(&key, contents).as_bytes()
 }
 
-/// The secret by which a writer, who cannot open the object `key`, can tell that a member has written it.
+/// The authentication mark, by which a writer that cannot decrypt the object `key` can tell that an enrolled key wrote
+/// it.
 fn mark(keyring: &Keyring, key: &Key) -> [u8; 32] {
     let secret = blake3::derive_key("lifeboat v1 wal mark", keyring.dedup_secret().expose());
     *blake3::keyed_hash(&secret, key.as_str().as_bytes()).as_bytes()
@@ -174,7 +175,7 @@ pub fn open(
     Ok((contents, signer))
 }
 
-/// What is wrong with `stored`, if anything. A key that cannot open it goes by the damage that is `known`.
+/// What is wrong with `stored`, if anything. A key that cannot open it relies on the damage that is `known`.
 pub fn fault(
     repository: &Repository,
     stored: &Stored,

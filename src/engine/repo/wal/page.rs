@@ -1,5 +1,5 @@
-//! The checksum of a page of a table or an index, as PostgreSQL's `checksum_impl.h` defines it: 32 hashes side by
-//! side, each a variant of FNV-1a over every 32nd word.
+//! The checksum of a page of a table or an index, as PostgreSQL's `checksum_impl.h` defines it: 32 parallel hashes,
+//! each a variant of FNV-1a over every 32nd word.
 
 use crate::repo::wal::control::field;
 use crate::repo::wal::name::Lsn;

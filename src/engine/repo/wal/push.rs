@@ -1,8 +1,8 @@
-//! Stores files of the log, as PostgreSQL's `archive_command`.
+//! Stores WAL files, as PostgreSQL's `archive_command`.
 //!
-//! The server hands over one file at a time. Those that wait behind it are stored in the same call, side by
-//! side, and each gets a local receipt, by which its own call ends at once. The server's own marks in
-//! `archive_status` are never changed: another program in the same command may still need the file.
+//! The server hands over one file at a time. The files queued behind it are stored in parallel in the same call, and
+//! each gets a local receipt, so that its own call returns immediately. The server's status files in `archive_status`
+//! are never changed: another program in the same command may still need the file.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -33,12 +33,12 @@ const AT_ONCE_MAX_BYTES: u64 = 128 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Configured {
     ByStore,
-    /// The key's own copy, which may predate a rotation. The real one is read beside the other requests,
+    /// The key's own copy, which may predate a rotation. The real one is read in parallel with the other requests,
     /// which saves most of a call's round trips, and before anything is sealed.
     ByKey,
 }
 
-/// The notes of files that were stored before the server asked. Losing them costs only time.
+/// Local records of files that were stored before the server asked. Losing them costs only time.
 pub struct Receipts {
     dir: PathBuf,
     location: String,
@@ -50,7 +50,7 @@ impl Receipts {
         Self { dir: cache.join("wal-pushed"), location: location.to_owned() }
     }
 
-    /// Named after all that tells this file from any other of its name.
+    /// The name is a hash of everything that distinguishes this file from others with the same name.
     fn path(&self, file: &Path) -> Option<PathBuf> {
         let stat = fs::metadata(file).ok()?;
         let facts = (stat.dev(), stat.ino(), stat.size(), stat.ctime(), stat.ctime_nsec());
@@ -74,7 +74,7 @@ pub fn push(
     let (dir, keyring) = (path.parent().unwrap_or(Path::new("")), repository.keyring());
     let read = |name: &str| {
         let contents = read_bounded(&dir.join(name), FILE_MAX_BYTES)?;
-        // The log's directory may be a link, so `..` would lead elsewhere.
+        // The WAL directory may be a link, so `..` would lead elsewhere.
         Plain::new(keyring, name, contents, || system_of(dir.parent().unwrap_or(Path::new(""))))
     };
     let name = path.file_name().unwrap_or_default().to_string_lossy();

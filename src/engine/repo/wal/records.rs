@@ -1,4 +1,4 @@
-//! Walks over the records in segments of the log, and recognises the few that a recovery is steered by.
+//! Walks over the records in WAL segments, and recognises the few kinds that control a recovery.
 //!
 //! The layout is that of PostgreSQL's `xlog_internal.h` and `xlogrecord.h` on 64-bit little-endian machines;
 //! the parts that are read here are the same from 12 to 18. Checksums are left to the server, which replays
@@ -23,7 +23,7 @@ const CUSTOM_MANAGERS: u8 = 128;
 /// Microseconds from 1970 to 2000, where PostgreSQL's times begin.
 const EPOCH_MICROS: i64 = 946_684_800_000_000;
 
-/// The first page of a segment says whose it is, and where it belongs.
+/// The header of a segment's first page, which identifies its cluster and position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
     pub system: u64,

@@ -1,4 +1,4 @@
-//! The stretch of the log that a recovery replays, and its files in order.
+//! The range of WAL that a recovery replays, and its files in order.
 //!
 //! Plans that earlier releases have built hand it to a script, as one stream. Each file is a line with its name, a block size
 //! and a number of blocks, and then its contents. The histories of all timelines come first, so that the new
@@ -22,12 +22,12 @@ use crate::repo::wal::records::{Kind, Scanner};
 /// The most files, and the most bytes, that are fetched ahead.
 const AHEAD_MAX: usize = 16;
 const AHEAD_MAX_BYTES: usize = 256 << 20;
-/// A directory answers at once, so more than this would only cost memory.
+/// A local directory has low latency, so more read-ahead would only cost memory.
 const AHEAD_NEARBY: usize = 2;
 /// Every segment is a multiple of this.
 const BLOCK_BYTES: usize = 1 << 20;
 
-/// The part of a log that one recovery replays.
+/// The range of WAL that one recovery replays.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Stretch {
@@ -35,7 +35,7 @@ pub struct Stretch {
     #[serde(with = "as_text")]
     pub system: u64,
     pub timeline: u32,
-    /// The end of the base backup, which has the log up to there.
+    /// The end of the base backup, which contains the WAL up to there.
     pub from: Lsn,
     pub to: Lsn,
     /// For [`with_stream`]: whether the server may replay the creation of a tablespace, which writes outside its
@@ -108,8 +108,8 @@ pub fn in_order(
     })
 }
 
-/// Calls `body` with the stream of `stretch`. If a file cannot be had, the stream ends early, which its
-/// reader must take for a failure; the reason is returned in place of the result.
+/// Calls `body` with the stream of the range. If a file cannot be read, the stream ends early, which its reader must
+/// take for a failure; the reason is returned in place of the result.
 pub fn with_stream<T>(
     reader: &Reader<'_>,
     stretch: &Stretch,

@@ -1,8 +1,8 @@
-//! Keeps a replay out of the directories that its log names.
+//! Keeps a replay out of the directories that its WAL names.
 //!
-//! The record of `CREATE TABLESPACE` has an absolute path. A server that replays it takes over whatever is there,
-//! which may be the files of the original; version 12 deletes them first. No setting prevents that. So the
-//! record becomes one that does nothing, and the caller makes the tablespace's link itself.
+//! The record of `CREATE TABLESPACE` has an absolute path. A server that replays it takes over whatever is there, which
+//! may be the files of the original; version 12 deletes them first. No setting prevents that. So the record is turned
+//! into a no-op, and the caller makes the tablespace's link itself.
 //!
 //! Only the record's kind and checksum change. They share eight aligned bytes, which no page divides, and the
 //! checksum is linear, so the change is the same for every record and undoes itself.

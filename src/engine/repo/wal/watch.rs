@@ -1,4 +1,4 @@
-//! Looks at each segment before a recovering server gets it, for what that server must be prepared for.
+//! Inspects each segment before a recovering server gets it, to find what the server needs in order to replay it.
 
 use crate::repo::wal::control::Limits;
 use crate::repo::wal::name::Lsn;

@@ -1,4 +1,4 @@
-//! The window of recovery: which part of a log, and which base backups, it needs; and how far it reaches.
+//! The recovery window: the WAL and base backups that it needs, and the period that can be recovered.
 //!
 //! A base backup records the window that its job asks for, so whoever prunes knows it. The window ends at the
 //! newest base backup, not at the present: neither a wrong clock nor a job that has stopped can shrink it.
@@ -14,7 +14,7 @@ use crate::repo::wal::log::{Flaw, Gap, Line, Log};
 use crate::repo::wal::name::{File, Stored};
 use crate::store::ObjectMeta;
 
-/// Segments are stored side by side, so a gap that is younger than this may be none.
+/// Segments are stored in parallel, so a gap younger than this may still be filled.
 const SETTLING_SECONDS: i64 = 600;
 
 /// When the window of `bases`, given oldest first, begins; `None` if they name none, and all is kept.
@@ -23,8 +23,8 @@ pub fn begin(bases: &[Span], now: Timestamp) -> Option<Timestamp> {
     Some(newest.finished.min(now).minus(newest.window?))
 }
 
-/// Those of `bases` that a recovery within their window may start from, oldest first. Backups from before the
-/// job asked for a window have no log after them.
+/// Those of `bases` that a recovery within their window may start from, oldest first. Backups from before the job asked
+/// for a window have no WAL after them.
 pub fn in_use(bases: impl Iterator<Item = Span>, begin: Option<Timestamp>) -> Vec<Span> {
     let mut bases: Vec<Span> = bases.filter(|base| begin.is_none() || base.window.is_some()).collect();
     let anchor = bases.iter().rposition(|base| Some(base.finished) <= begin);
@@ -48,7 +48,7 @@ pub fn anchors(snapshots: &[Snapshot], now: Timestamp) -> BTreeSet<SnapshotId> {
     kept
 }
 
-/// A line on which recoveries have to be possible.
+/// A timeline on which recoveries have to be possible.
 pub struct Needed<'a> {
     pub line: &'a Line,
     /// The base backups on it, oldest first; without any, nothing of it can be recovered.
@@ -57,8 +57,8 @@ pub struct Needed<'a> {
 
 /// The base backups of each job whose window counts, oldest first.
 ///
-/// Each job has its own window, so that neither another job nor a stolen key can shorten it. A job that has
-/// stopped, or was renamed, keeps it until another job of its circle reaches back as far.
+/// Each job has its own window, so that neither another job nor a stolen key can shorten it. A job that has stopped, or
+/// was renamed, keeps it until another job of its trust group reaches back as far.
 fn windows(bases: &[Span], system: u64) -> Vec<Vec<Span>> {
     let mut jobs: BTreeMap<_, Vec<Span>> = BTreeMap::new();
     for base in bases.iter().filter(|base| base.system == system) {
@@ -73,7 +73,7 @@ fn windows(bases: &[Span], system: u64) -> Vec<Vec<Span>> {
                 let begin = newest.finished.minus(window);
                 theirs >= window && last.finished < begin && first.finished <= begin
             }
-            // A job that asks for no window needs none of the log.
+            // A job that asks for no window needs none of the WAL.
             (theirs, _) => theirs.is_some(),
         }
     };
@@ -144,7 +144,7 @@ pub struct Reach {
     pub from: Option<Timestamp>,
     /// The last transaction that a recovery from the newest base backup reaches, or the end of that backup.
     pub until: Option<Timestamp>,
-    /// Each gap within the window, and whether a newer base backup leads past it.
+    /// Each gap within the window, and whether a newer base backup starts after it.
     pub gaps: Vec<(Gap, bool)>,
     /// Another timeline that may be the one in use, so that `latest` has to ask.
     pub rival: Option<u32>,
@@ -166,7 +166,7 @@ pub fn reach(log: &Log, bases: &[Span], now: Timestamp) -> Reach {
             newest_base = newest_base.max(Some((last.finished, first_of(last), last.is_apart)));
         }
         let mut gaps = log.gaps(line, first_of(oldest));
-        // A base backup ends a segment, so the log that has not come as far has stopped coming.
+        // A base backup forces a segment switch, so if the WAL has not reached that segment, archiving has stopped.
         let next =
             log.along(line, first_of(oldest)).last().map_or(first_of(oldest), |(number, ..)| number + 1);
         if last.window.is_some() && next <= first_of(last) {
@@ -201,7 +201,7 @@ pub fn reach(log: &Log, bases: &[Span], now: Timestamp) -> Reach {
 }
 
 impl Gap {
-    /// False while the missing segments may still be on their way.
+    /// False while the missing segments may still be in flight.
     pub fn is_settled(&self, now: Timestamp) -> bool {
         self.followed.is_none_or(|time| (now.seconds - time.seconds).abs() >= SETTLING_SECONDS)
     }

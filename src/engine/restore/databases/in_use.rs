@@ -28,7 +28,7 @@ const SERVERS: [&str; 4] = ["postgres", "postmaster", "mysqld", "mariadbd"];
 /// Servers that write a few dump files to their working directory, which may hold unrelated files.
 const DUMPING: [&str; 2] = ["redis-server", "valkey-server"];
 const DUMPS: [&str; 2] = [".rdb", ".aof"];
-/// Files by which the data directories of `SERVERS` are known.
+/// Files that identify the data directories of `SERVERS`.
 const LANDMARKS: [&str; 4] = ["PG_VERSION", "ibdata1", "mysql.ibd", "aria_log_control"];
 /// Name fragments of files that are safe to change while the server runs.
 const HARMLESS: [&str; 7] = [".log", ".err", ".conf", ".cnf", ".pem", ".crt", ".key"];

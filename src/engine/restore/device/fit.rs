@@ -1,13 +1,13 @@
-//! Tells from the beginning of a file whether a device would be usable with its bytes. Reading them back shows only
-//! that they have arrived.
+//! Checks from a file's header whether it would be usable on a device. Reading it back only shows that the bytes were
+//! written.
 
 use crate::repo::tree::Entry;
 use crate::sys::block::Device;
 
-/// Reaches the header of a GPT behind a sector of any size.
+/// Enough to include the GPT header for any sector size.
 pub(super) const HEAD_BYTES: usize = 8192;
 const SECTOR_SIZES: [u64; 2] = [512, 4096];
-/// Where each format has its mark, the mark, and its name.
+/// For each format: the offset of its magic number, the magic number, and its name.
 const IMAGES: [(usize, &[u8], &str); 9] = [
     (0, b"QED\0", "QED"),
     (0, b"WithoutFreeSpace", "Parallels"),
@@ -42,7 +42,6 @@ fn has(head: &Head, at: usize, mark: &[u8]) -> bool {
     head.get(at..at + mark.len()) == Some(mark)
 }
 
-/// A number whose lowest byte comes first.
 fn number(bytes: &[u8]) -> u64 {
     bytes.iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte))
 }
@@ -56,7 +55,7 @@ pub(super) fn objection(entry: &Entry, head: &Head, device: &Device) -> Option<S
     if recorded == Some(sector) {
         return None;
     }
-    // A volume may hold an image for a virtual machine, and gets it back as it was.
+    // A volume may hold an image for a virtual machine, so a saved disk is restored whatever it contains.
     let why = wrapping(head).or_else(|| no_image(head, entry.size)).or_else(|| cut_short(head, entry.size));
     if let Some(why) = why.filter(|_| !entry.is_disk()) {
         return Some(why);
@@ -117,7 +116,8 @@ fn cut_short(head: &Head, size: u64) -> Option<String> {
         .then(|| format!("the image is cut short: it has {size} bytes, and its contents reach to {end}"))
 }
 
-/// What in the image of `size` bytes cannot be used with sectors of `sector` bytes, and the size that it is made for.
+/// The structure in an image of `size` bytes that is incompatible with `sector`-byte sectors, and the sector size that
+/// it expects.
 fn other_sectors(head: &Head, size: u64, recorded: Option<u64>, sector: u64) -> Option<(&'static str, u64)> {
     const TABLE: &str = "partition table";
     let is_gpt = |sector: &u64| has(head, *sector as usize, b"EFI PART");

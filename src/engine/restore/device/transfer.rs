@@ -55,7 +55,7 @@ impl Watch<'_> {
 }
 
 impl Target<'_> {
-    /// Reads the medium, not its cache, and finds what differs. Nothing is fetched: chunks are known by their
+    /// Reads the device, bypassing the cache, and finds what differs. Nothing is fetched: chunks are known by their
     /// ids.
     pub fn compare(&self, watch: Watch<'_>) -> Result<Differences, DeviceError> {
         watch.begin("comparing", self.entry.size);
@@ -107,7 +107,7 @@ impl Target<'_> {
         let (mut wrong, mut there) = (Vec::new(), Vec::new());
         for number in numbers.iter().copied() {
             there.clear();
-            // What is longer stands for several lost chunks, and cannot match.
+            // A longer range stands for several lost chunks, and cannot match.
             if self.len(number) <= limits::CHUNK_MAX_BYTES as u64 {
                 for place in self.extents.places_of(self.extents.chunk(number)) {
                     let filled = there.len();
@@ -148,8 +148,8 @@ impl Target<'_> {
         packs.filter(|pack| seen.insert(*pack)).collect()
     }
 
-    /// Writes `differences`, and waits until they are on the medium. Damage costs only the chunks that it has
-    /// hit.
+    /// Writes `differences`, and waits until they are on disk. Damage in the repository affects only the damaged
+    /// chunks.
     pub fn write(&self, differences: &Differences, watch: Watch<'_>) -> Result<Lost, DeviceError> {
         self.expect_fit()?;
         watch.begin("restoring", differences.bytes());
@@ -214,7 +214,7 @@ impl Target<'_> {
         Ok(())
     }
 
-    /// Each of the chunks `numbers` that is intact at its first place.
+    /// Each of the chunks `numbers` that is intact at its first location.
     fn fetch(&self, numbers: &[usize]) -> Result<Vec<Option<Bytes>>, DeviceError> {
         let mut chunks = vec![None; numbers.len()];
         let wanted =

@@ -1,4 +1,4 @@
-//! What earlier restores have left at a target, and how far that is believed.
+//! What earlier restores have left at a target, and how far it can be trusted.
 
 pub(super) mod doubts;
 pub mod journal;

@@ -1,13 +1,12 @@
 //! The receipt of a restore: which files it left with which contents, so that the next need not read them.
 //!
-//! Recording each file's inode and change time would cost a call for each. Instead, a file's mark combines
-//! its name and contents with the inode and change time of its directory, and the receipt has the moment at
-//! which the restore ended. While the directory is unchanged, its names lead to the same files; and a file
-//! that was written to has a later change time. What is not seen is a change during the restore that also
-//! keeps the file's size and modification time.
+//! Recording each file's inode and change time would cost a call for each. Instead, a file's fingerprint combines its
+//! name and contents with the inode and change time of its directory, and the receipt has the moment at which the
+//! restore ended. While the directory is unchanged, its names lead to the same files; and a file that was written to
+//! has a later change time. The only undetected change is one made during the restore that also keeps the file's size
+//! and modification time.
 //!
-//! A receipt is a cache. It ends when the machine restarts, because a crash may have cost files their
-//! contents.
+//! A receipt is a cache. It expires when the machine restarts, because a crash may have cost files their contents.
 
 use std::collections::HashMap;
 use std::fs;
@@ -26,7 +25,7 @@ use crate::sys::{file, process};
 const MAX_BYTES: u64 = 2 << 30;
 /// Receipts that are kept for one repository; most targets are never restored to again.
 const KEPT_MAX: usize = 32;
-/// Marks in one write.
+/// Fingerprints per write.
 const WRITTEN_AT_ONCE: usize = 4096;
 
 pub type Mark = [u8; 16];
@@ -63,7 +62,7 @@ pub struct Receipt {
 }
 
 impl Receipt {
-    /// The file has the moment in 12 bytes, the marks, and a hash of both.
+    /// The file contains the end time in 12 bytes, the fingerprints, and a hash of both.
     pub fn read(options: &RestoreOptions, repository_id: &str) -> Option<Self> {
         let bytes = file::read_bounded(&path_of(options, repository_id), MAX_BYTES).ok()?;
         let (body, hash) = bytes.split_last_chunk::<32>()?;
@@ -79,14 +78,14 @@ impl Receipt {
         Some(Self { boot: process::boot_id()?, ended, marks })
     }
 
-    /// Whether `file` in `directory` is as that restore left it, with the contents that `mark` stands for.
+    /// Whether `file` in `directory` is as that restore left it, with the contents that `fingerprint` identifies.
     pub fn has(&self, mark: Mark, directory: &Stat, file: &Stat) -> bool {
         self.ended.follows_change_of(file)
             && self.marks.binary_search(&combined(mark, mark_of_directory(&self.boot, directory))).is_ok()
     }
 
-    /// Leaves the receipt of a restore that made its last change before `ended`. `files` come with the number
-    /// of their directory, which `look` examines. A failure only costs time.
+    /// Writes the receipt of a restore that made its last change before `ended`. `files` come with the number of their
+    /// directory, which is passed to `stat_dir`. A failure only costs time.
     pub fn write(
         (options, repository_id): (&RestoreOptions, &str),
         ended: Moment,

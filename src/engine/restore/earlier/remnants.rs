@@ -1,4 +1,4 @@
-//! Tells the files of an interrupted `--overwrite never` restore from files that the user has written since.
+//! Distinguishes the files of an interrupted `--overwrite never` restore from files that the user has written since.
 //!
 //! The journal lists only finished files, because recording each new file first would slow every restore.
 //! An unfinished file is recognised by its contents instead: each byte is either the snapshot's or zero.

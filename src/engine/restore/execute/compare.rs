@@ -75,7 +75,7 @@ impl Run<'_> {
         Some(wanted)
     }
 
-    /// Takes the chunks that the large files among `updates` have at their offsets out of `wanted`.
+    /// Clears from `wanted` the chunks that the large files among `updates` already have at the right offsets.
     fn find_at_home(&self, updates: &[u32], wanted: &[AtomicBool]) {
         let items = &self.plan.items;
         let runs = |number: &u32| {
@@ -146,7 +146,7 @@ impl Run<'_> {
             self.count_matching(number);
             return Ok(());
         }
-        // An update in place has no use for moved chunks, so the search is spared if no outcome would change the way.
+        // An update in place has no use for moved chunks, so skip the search if no result could change the write mode.
         let at_best: Vec<Option<Place>> = found.iter().map(|place| place.or(Some(Place::Moved(0)))).collect();
         let may_gain = choose_way(&stat, item, is_whole, placements, &at_best) != WriteMode::InPlace;
         if !is_whole && holes.is_empty() && (may_gain || is_running(dir, name)) {

@@ -119,8 +119,8 @@ impl<'r> Writer<'r> {
         self.block = block;
     }
 
-    /// Writes one file's pieces of a block, which are checked unless all that is needed of it `is_right`.
-    /// Returns the number of bytes written.
+    /// Writes one file's pieces of a block, verifying them unless `is_verified` is set. Returns the number of bytes
+    /// written.
     fn write_group(
         &mut self,
         number: u32,
@@ -245,7 +245,7 @@ impl Run<'_> {
         written
     }
 
-    /// Opens the file of a slot, or creates it.
+    /// Opens a file that is written in several steps, creating it on first use.
     pub fn open_slot(&self, dir: &TargetDir, number: u32) -> SysResult<Arc<File>> {
         let items = &self.plan.items;
         let slot = {
@@ -409,8 +409,8 @@ fn same_item(placements: &[Placement], one: u32, two: u32) -> bool {
     placements[one as usize].item == placements[two as usize].item
 }
 
-/// Whether only syncing a file in `dir` shows that it was written. One that is updated in place may be
-/// mounted from another file system.
+/// Whether a file in `dir` must be synced to detect write errors. One that is updated in place may be mounted from
+/// another file system.
 fn needs_sync(dir: &TargetDir, way: WriteMode) -> bool {
     way == WriteMode::InPlace || dir.handle().habits().reports_errors_late()
 }

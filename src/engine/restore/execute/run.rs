@@ -43,7 +43,7 @@ pub struct Slot {
     pub file: Option<Arc<File>>,
     /// True once the file was created or written to.
     pub begun: bool,
-    /// True if only syncing the file shows whether it was written.
+    /// True if the file must be synced to detect write errors.
     pub needs_sync: bool,
     /// The error of a file that had to be closed in between.
     pub lost: Option<io::Error>,
@@ -110,7 +110,7 @@ pub struct Run<'a> {
     pub incomplete: Mutex<Reasons>,
     /// True once the user knows that the target drops permissions.
     pub told_of_modes: AtomicBool,
-    /// Strays that could not be deleted.
+    /// Extraneous files that could not be deleted.
     pub undeleted: Mutex<Vec<Failure>>,
     pub(in crate::restore) monitor: &'a dyn Monitor,
     interrupt: &'a Interrupt,

@@ -82,7 +82,7 @@ impl Walk<'_> {
         Ok(true)
     }
 
-    /// True if the stray at the current path must not be deleted.
+    /// True if the extraneous file at the current path must not be deleted.
     pub(in crate::restore) fn is_protected(&mut self, stray: &Stat) -> bool {
         let Some(held) = self.marks.find(stray) else { return false };
         self.warn_left(held);

@@ -1,8 +1,8 @@
 //! How far the author of a snapshot is trusted.
 //!
-//! A snapshot signed with a key that has been removed may be a thief's. Its files can be restored, but
-//! whatever would give its author power over this machine needs the user's consent: devices, setuid and
-//! setgid bits, capabilities, and dumps, which run programs when they are loaded.
+//! A snapshot signed with a key that has been removed may be an attacker's. Its files can be restored, but whatever
+//! would give its author power over this machine needs the user's consent: devices, setuid and setgid bits,
+//! capabilities, and dumps, which run programs when they are loaded.
 
 use crate::repo::keys::author;
 use crate::repo::open::Repository;
@@ -18,7 +18,7 @@ pub const REMOVED_KEY: &str = "the repository no longer has the key that signed 
 pub const STRIPPED: &str = "restored without setuid and setgid bits and capabilities: the key that signed \
     the snapshot was removed from the repository; --trusted restores them";
 
-/// What the user has said. `None` leaves the decision to the snapshot's key.
+/// The user's explicit choices. `None` leaves the decision to the snapshot's key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Consent {
     /// Setuid and setgid bits, and file capabilities.

@@ -360,15 +360,15 @@ pub fn is_device(kind: EntryKind) -> bool {
 /// An entry at the target that the snapshot does not have.
 #[derive(Clone, Debug)]
 pub struct Deletion {
-    /// The nearest restored directory above the stray.
+    /// The nearest restored directory above the entry.
     pub parent: u32,
-    /// The path components from `parent` down to the stray's own directory.
+    /// The path components from `parent` down to the entry's own directory.
     pub below: Vec<Vec<u8>>,
     pub name: Vec<u8>,
 }
 
 impl Deletion {
-    /// The stray's path below the target.
+    /// The entry's path below the target.
     pub fn path(&self, items: &Items) -> Vec<u8> {
         let below = self.below.iter().chain([&self.name]).map(Vec::as_slice);
         join(items.names(self.parent).into_iter().chain(below))

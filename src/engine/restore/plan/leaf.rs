@@ -28,8 +28,8 @@ use crate::sys::process;
 use crate::sys::stat::{FileKind, Stat};
 
 impl Walk<'_> {
-    /// Plans one non-directory entry. `dir` is the target directory for `frame`, and `there` is the existing
-    /// entry of the same name. A link that only leads to a source (`is_way`) never replaces anything.
+    /// Plans one non-directory entry. `dir` is the target directory for `frame`, and `there` is the existing entry of
+    /// the same name. A link that only leads to a source (`is_ancestor`) never replaces anything.
     pub(in crate::restore) fn plan_leaf(
         &mut self,
         frame: &Frame,
@@ -249,7 +249,7 @@ impl Walk<'_> {
     /// Determines the source and destination of every chunk of a file.
     fn place_contents(&mut self, item: u32, entry: &Entry) -> Result<(), RestoreError> {
         if self.place_or_explain(item, entry)?.is_some() {
-            // Only the whole index may call a file lost.
+            // Load the full index before declaring a file lost.
             self.source.complete_index()?;
             if let Some(why) = self.place_or_explain(item, entry)? {
                 self.lose(item, why);
@@ -262,7 +262,7 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// Places all chunks of a file, or none, and then says why.
+    /// Places all chunks of a file, or none; in that case returns the reason.
     fn place_or_explain(&mut self, item: u32, entry: &Entry) -> Result<Option<String>, RestoreError> {
         let why = match self.try_place(item, entry)? {
             Ok(content) if content == entry.content_bytes() => return Ok(None),

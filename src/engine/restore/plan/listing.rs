@@ -26,7 +26,7 @@ pub(in crate::restore) struct Listing {
     bounds: Table<(usize, usize)>,
     ignore_file: Option<Entry>,
     decoded: VecDeque<(Entry, Scouted)>,
-    /// How many of `decoded` were offered to the scouts, and how many of those have a ticket.
+    /// How many of `decoded` were offered to the prefetcher, and how many of those have a ticket.
     offered: usize,
     tickets: usize,
     lines: Table<u8>,
@@ -34,10 +34,10 @@ pub(in crate::restore) struct Listing {
     taken_bytes: usize,
 }
 
-/// What scouts have found out about an entry, or will.
+/// Prefetched or pending data for an entry.
 #[derive(Default)]
 pub(in crate::restore) struct Scouted {
-    /// Of a file's first chunks.
+    /// The locations of a file's first chunks.
     pub places: Vec<Location>,
     pub directory: Option<Arc<Ticket<(Listing, LeftOut)>>>,
 }
@@ -103,7 +103,7 @@ impl Listing {
         Some((listing, left_out))
     }
 
-    /// Has the next subdirectories read.
+    /// Queues the next subdirectories for prefetching.
     pub fn look_ahead(&mut self, scouts: &Scouts<(Self, LeftOut)>) {
         while self.tickets < scouts.reach
             && let Some((entry, scouted)) = self.decoded.get_mut(self.offered)

@@ -37,8 +37,8 @@ impl RestorePlan {
         entry.place(&self.target)
     }
 
-    /// Calls `see` for every entry that is not up to date, with its path, the planned action, and the reason
-    /// if it is not restored.
+    /// Calls `visit` for every entry that is not up to date, with its path, the planned action, and the reason if it is
+    /// not restored.
     pub fn each(&self, mut see: impl FnMut(&[u8], Action, Option<&str>)) {
         for number in 0..self.items.len() {
             let action = self.items.get(number).action;

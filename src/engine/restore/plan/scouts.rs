@@ -1,6 +1,6 @@
 //! Threads that read the next directories while the walk plans the current one.
 //!
-//! Scouts only save time: whatever they fail to read, the walk reads itself, and it alone reports damage.
+//! These threads only save time: whatever they fail to read, the walk reads itself, and it alone reports damage.
 //!
 //! They hide the round trips to a remote store. A local one gets none, because handing a directory to another
 //! thread costs more than decoding it.
@@ -22,7 +22,7 @@ const TREE_CHUNKS_MAX: usize = 2;
 /// A directory that the walk will need.
 pub(in crate::restore) struct Ticket<D> {
     list: ChunkList,
-    /// Locked while a scout reads.
+    /// Locked while a thread reads the directory.
     state: Mutex<State<D>>,
 }
 
@@ -33,7 +33,7 @@ enum State<D> {
 }
 
 impl<D> Ticket<D> {
-    /// The directory, unless no scout has begun on it or could read it.
+    /// The directory, unless prefetching has not started on it or has failed.
     pub fn take(&self) -> Option<D> {
         match std::mem::replace(&mut *lock(&self.state), State::Taken) {
             State::Read(read) => Some(read),
@@ -58,7 +58,7 @@ pub(in crate::restore) struct Scouts<D> {
 }
 
 impl<D: Send> Scouts<D> {
-    /// Calls `walk` with scouts that `read` directories, and end when it drops them.
+    /// Calls `walk` with a prefetcher whose threads `read` directories until it is dropped.
     pub fn beside<T>(
         read: impl Fn(&ChunkList) -> Option<D> + Sync,
         workers: usize,

@@ -1,8 +1,8 @@
-//! Targets that take several spellings for one name, such as sticks and shares that ignore case.
+//! Targets on which several spellings name one entry, such as case-insensitive USB drives and network shares.
 //!
-//! There, a snapshot's `file` must not replace its `File`; and the target's `img.jpg` is no stray if the
-//! snapshot has `IMG.JPG`, but that very file. Entries that do not exist yet need no care, because a restore
-//! never creates one over another.
+//! There, a snapshot's `file` must not replace its `File`; and the target's `img.jpg` is not extraneous if the snapshot
+//! has `IMG.JPG`: it is the same file. Entries that do not exist yet need no care, because a restore never creates one
+//! over another.
 
 use std::collections::HashSet;
 

@@ -1,10 +1,9 @@
-//! Strays: entries of a restored directory that the snapshot does not have, and that `--delete` removes.
+//! Extraneous files: entries of a restored directory that the snapshot does not have, and that `--delete` removes.
 //!
-//! There may be no other copy of a stray, so it is deleted only if the snapshot proves that it did not exist
-//! at backup time. A stray is kept if it is outside the backup's sources; if the backup excluded it, could
-//! not read it or found its disk missing; if an exclude pattern matches it; or if it is on another file
-//! system, which may not have been mounted then. Newer files are kept if the backup's rules exclude them
-//! (`rules`), and so is whatever is protected (`spared`).
+//! There may be no other copy of such a file, so it is deleted only if the snapshot proves that it did not exist at
+//! backup time. It is kept if it is outside the backup's sources; if the backup excluded it, could not read it or found
+//! its disk missing; if an exclude pattern matches it; or if it is on another file system, which may not have been
+//! mounted then. Newer files are kept if the backup's rules exclude them (`rules`), and so is whatever is protected.
 
 use crate::base::error_kind::chain;
 use crate::filter::{DirFilter, IGNORE_FILE};
@@ -20,10 +19,10 @@ use crate::sys::dir::{DirHandle, Listed, Name, scan};
 use crate::sys::error::show_path;
 use crate::sys::stat::{FileKind, Stat};
 
-/// Maximum depth searched for strays; anything deeper is kept.
+/// Maximum depth searched for extraneous files; anything deeper is kept.
 const DEPTH_MAX: usize = 512;
 
-/// A directory that is searched for strays.
+/// A directory that is searched for extraneous files.
 struct Place<'a> {
     item: u32,
     dir: &'a DirHandle,
@@ -115,7 +114,7 @@ impl Walk<'_> {
         goes_whole
     }
 
-    /// Returns true if the whole stray is removable; otherwise plans the deletion of its removable contents.
+    /// Returns true if the whole entry is removable; otherwise plans the deletion of its removable contents.
     fn may_go(&mut self, place: &Place<'_>, name: &[u8]) -> bool {
         let stat = match place.dir.stat_child(name) {
             Ok(stat) => stat,

@@ -50,7 +50,7 @@ pub struct Found {
     pub packs: Vec<PackRef>,
     /// Blocks of these packs.
     pub blocks: Vec<BlockRef>,
-    /// Strays to be removed.
+    /// Extraneous files to be removed.
     pub deletions: Vec<Deletion>,
     pub respellings: Vec<Respelling>,
     /// The files for the receipt, by item number.
@@ -163,7 +163,7 @@ pub struct Walk<'a> {
     pub(in crate::restore) rules: Option<Filter>,
     /// Maximum directories open at once, scaled to the process's open-file limit.
     pub(in crate::restore) open_depth_max: usize,
-    /// Paths where other file systems begin, and whether the user was told.
+    /// Paths where other file systems begin, and whether a warning was added.
     pub(in crate::restore) boundaries: Vec<(Vec<u8>, bool)>,
     /// Requested paths, with links resolved, sorted; everything if empty.
     pub(in crate::restore) paths: Vec<Vec<u8>>,
@@ -171,7 +171,7 @@ pub struct Walk<'a> {
     pub(in crate::restore) above: Vec<u8>,
     /// The current path below the target, starting with `/`.
     pub(in crate::restore) path: Vec<u8>,
-    /// Of the current entry.
+    /// Prefetched data for the current entry.
     pub(in crate::restore) scouted: Scouted,
 }
 

@@ -1,4 +1,4 @@
-//! Writes a catalogue: the record of each directory, and the file that holds them.
+//! Writes a files cache: the record of each directory, and the file that holds them.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -66,8 +66,8 @@ impl RecordBuilder {
     }
 }
 
-/// Writes the next catalogue beside the old one. If that fails, for example on a full disk, the backup
-/// continues, and [`CatalogueWriter::finish`] returns the error.
+/// Writes the next files cache beside the old one. If that fails, for example on a full disk, the backup continues, and
+/// [`CatalogueWriter::finish`] returns the error.
 pub struct CatalogueWriter {
     out: io::Result<BufWriter<File>>,
     beside: PathBuf,
@@ -75,12 +75,12 @@ pub struct CatalogueWriter {
     /// Where each directory's record begins, by the hash of its path.
     index: BTreeMap<[u8; 16], u64>,
     at: u64,
-    /// A catalogue under another name, which is deleted once this one is in place.
+    /// A files cache under another name, which is deleted once this one is in place.
     pub obsolete: Option<PathBuf>,
 }
 
 impl CatalogueWriter {
-    /// Starts the catalogue that will be renamed to `path`.
+    /// Starts the files cache that will be renamed to `path`.
     pub fn create(path: &Path) -> Self {
         let beside = path.with_extension(format!("tmp{}", std::process::id()));
         let begin = || {
@@ -112,7 +112,7 @@ impl CatalogueWriter {
         self.write(hash, &header, entries);
     }
 
-    /// Copies the record of an unchanged directory from the previous catalogue.
+    /// Copies the record of an unchanged directory from the previous files cache.
     pub fn copy(&mut self, old: &DirRecord<'_>) {
         let (header, payload) = old.record.split_at(RECORD_HEADER_BYTES);
         let mut hash = [0; 16];
@@ -148,7 +148,7 @@ impl CatalogueWriter {
         Some(record)
     }
 
-    /// Completes the catalogue and replaces the old one with it.
+    /// Completes the files cache and replaces the old one with it.
     pub fn finish(mut self, description: &Description) -> io::Result<()> {
         let mut out = std::mem::replace(&mut self.out, Err(io::ErrorKind::NotFound.into()))?;
         let mut tail = Vec::with_capacity(self.index.len() * INDEX_ROW_BYTES);

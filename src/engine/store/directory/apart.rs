@@ -1,4 +1,4 @@
-//! Keeps spares and parity in another part of the disk than their objects.
+//! Places spare copies and parity in a different region of the disk from their objects.
 //!
 //! ext4 and XFS put a new file near the directory in which it is created. Drafts from one directory would give an
 //! object and its spare neighbouring inodes and blocks, and one sector holds sixteen inodes. XFS spreads directories
@@ -40,7 +40,7 @@ impl Inner {
             return Ok(());
         }
         let apart = self.apart()?;
-        // Only a file system that has taken the mark gains by it, and some mounts move folders badly.
+        // This helps only if the file system accepted the TOPDIR flag, and some mounts handle directory renames badly.
         if flags::get(self.root.dir(&[TMP])?).unwrap_or(0) & flags::TOPDIR == 0 {
             return Ok(());
         }

@@ -1,4 +1,4 @@
-//! What a directory store does about a disk that cannot be trusted. Both checks go past the page cache.
+//! Detects failing or disconnected disks. Both checks bypass the page cache.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -15,12 +15,12 @@ const COMPARED_BYTES: usize = 256 << 10;
 
 fn open_uncached(folder: &TargetDir, name: &[u8]) -> io::Result<File> {
     let file = folder.handle().open_file_child(name).map_err(|error| error.source)?;
-    // Where this is not possible, the cache is all that there is to ask.
+    // If this fails, the read is served from the page cache.
     let _ = fadvise(&file, 0, None, Advice::DontNeed);
     Ok(file)
 }
 
-/// Fails unless the synced `draft` holds `body`. The object that it is about to replace may still be mendable.
+/// Fails unless the synced `draft` holds `body`. The object that it is about to replace may still be repairable.
 pub(super) fn read_back(folder: &TargetDir, draft: &[u8], body: &[u8]) -> io::Result<()> {
     let (mut file, mut read) = (open_uncached(folder, draft)?, vec![0; body.len().min(COMPARED_BYTES)]);
     for written in body.chunks(COMPARED_BYTES) {
@@ -33,8 +33,8 @@ pub(super) fn read_back(folder: &TargetDir, draft: &[u8], body: &[u8]) -> io::Re
 }
 
 impl Inner {
-    /// A disk that was unplugged fails each read as a bad sector does. It has if neither the config nor its spare
-    /// can be read, and `error` then says nothing about its object.
+    /// An unplugged disk fails reads with the same error as a bad sector. If neither the config nor its spare copy can
+    /// be read, replaces `error` with one that blames the disk instead of the object.
     pub(super) fn unless_gone(&self, error: StoreError) -> StoreError {
         let is_unreadable = |key: Key| {
             let opened = self.place(&key).map_err(|error| error.source);

@@ -22,7 +22,8 @@ pub(super) struct Nameless {
 }
 
 impl Nameless {
-    /// `None` if there can be no such file. An ordinary write then succeeds, or tells why it cannot.
+    /// `None` if an unnamed file cannot be created. The caller falls back to an ordinary write, which reports any
+    /// error.
     pub(super) fn begin(store: &DirectoryStore, key: &Key) -> Option<Self> {
         let drafts = store.0.drafts(key).ok()?;
         let file = drafts.create_nameless()?;
@@ -55,7 +56,7 @@ impl Spool for Nameless {
             let body = self.store.0.read_exactly(&self.key, self.file, 0..len)?;
             return self.store.create_now(&self.key, &body);
         }
-        // The count of links is part of the file, the name part of the folder.
+        // Sync both: the link count is in the inode, and the name is in the directory.
         sync()?;
         folder.sync().map_err(|error| self.failed(error.source))
     }

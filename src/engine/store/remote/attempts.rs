@@ -65,7 +65,7 @@ impl<'a> Attempts<'a> {
             }
             _ => {}
         });
-        // Without its network, or its VPN, a machine may not find a name that it has found before.
+        // A host name that resolved earlier may stop resolving while the network or VPN is down.
         let is_nameless = matches!(error, StoreError::Io { source, .. }
             if source.kind() == io::ErrorKind::NotFound && source.raw_os_error().is_none());
         if !(error.is_transient() || is_nameless && self.store.has_answered.load(Ordering::Relaxed)) {
@@ -100,7 +100,7 @@ impl<'a> Attempts<'a> {
             return self.made >= ATTEMPTS_MIN && passed > tuning.retry_deadline;
         }
         let is = |it: io::ErrorKind| matches!(error, StoreError::Io { source, .. } if source.kind() == it);
-        // Something is there if a connection came about, so the time until it broke does not count.
+        // An established connection shows that a server exists, so the time until it broke does not count.
         let passed = if is(io::ErrorKind::ConnectionAborted) { self.waited } else { passed };
         let is_refused = is(io::ErrorKind::ConnectionRefused) || is(io::ErrorKind::NetworkUnreachable);
         let limit = if is_refused { REFUSED_MAX } else { tuning.first_answer_limit };

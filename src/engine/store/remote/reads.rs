@@ -1,8 +1,8 @@
-//! Downloads that go on from the byte that they reached.
+//! Resumable downloads.
 //!
-//! On some lines no connection lasts for a whole pack, so starting over would never end. An attempt that
-//! brought something counts as a success: the rest is asked for at once, with attempts of its own. If an object
-//! is replaced between two parts, its reader finds it damaged and fetches it again (`refetch`).
+//! On some links no connection lasts for a whole pack, so restarting would never finish. An attempt that makes progress
+//! counts as a success: the rest is requested at once, with a fresh retry budget. If an object is replaced between two
+//! parts, its reader finds it damaged and fetches it again (`refetch`).
 
 use std::io;
 use std::ops::Range;
@@ -19,17 +19,17 @@ use crate::store::{Store as _, StoreFuture};
 
 /// Minimum size of the pieces in which a range is read under a download limit.
 const PIECE_MIN_BYTES: u64 = 256 << 10;
-/// The least that an attempt must bring to count as progress; a server could otherwise drip for ever.
+/// Minimum bytes for an attempt to count as progress, so that a server cannot trickle data forever.
 const PROGRESS_MIN_BYTES: usize = 4 << 10;
 
-/// What an attempt has brought.
+/// The bytes that one attempt received.
 struct Part {
     bytes: Bytes,
     announced_bytes: u64,
 }
 
 impl RemoteStore {
-    /// Reads an object with `whole`, and with `rest` whatever that did not bring.
+    /// Reads an object with `whole`; if that is cut short, reads the remainder with `rest`.
     pub(super) fn read_whole<'a>(
         &'a self,
         key: &'a Key,
@@ -96,7 +96,7 @@ impl RemoteStore {
         })
     }
 
-    /// All that `reading` brings, or its beginning.
+    /// The result of `reading`, or the bytes received before it was cut short.
     fn part_of<'a>(&'a self, reading: StoreFuture<'a, Bytes>) -> StoreFuture<'a, Part> {
         Box::pin(async move {
             let part = match reading.await {

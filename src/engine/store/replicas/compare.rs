@@ -88,7 +88,7 @@ impl Comparison {
         }
     }
 
-    /// The extra objects of which nobody knows whether the other replicas have lost them.
+    /// The extra objects that may have been either deleted or lost on the other replicas.
     pub fn unsettled(&self) -> BTreeSet<String> {
         &self.extra() - &self.optional
     }
@@ -152,7 +152,7 @@ impl Set {
         self.census_of(prefix, &vec![true; self.members.len()]).await
     }
 
-    /// Like [`Self::census`], but asks only the replicas in `go`.
+    /// Like [`Self::census`], but lists only the selected replicas.
     pub(super) async fn census_of(&self, prefix: &str, go: &[bool]) -> Census {
         let answers = self.list_all(prefix, go, usize::MAX).await;
         let told = |(answer, member): (Option<Listing>, &Arc<Member>)| {

@@ -192,7 +192,7 @@ impl Set {
                 // When the time is up, the rest stays in the queue.
                 let Ok(Some(copied)) = tokio::time::timeout(left, copying.join_next()).await else { return };
                 match copied {
-                    // It was not copied, but no backup is to wait for it either.
+                    // The replica refused the sidecar. Dequeue it, so that no backup waits for it.
                     Ok((key, Ok(_)))
                         if rank == Rank::Side && member.refuses_sides.load(Ordering::Relaxed) =>
                     {
@@ -238,8 +238,8 @@ impl Set {
             }
         }
         let copies = self.readable_copies(key, limits::PACK_MAX_BYTES).await;
-        // A majority may hold the same damage. It decides only where a mistake costs nothing, or against a
-        // write that is known to have failed. Reads queue contested keys for merely being outvoted.
+        // A majority may hold the same damage. It decides only where a wrong choice is harmless, or against a write
+        // that is known to have failed. A queued contested key proves no failure: reads queue every outvoted copy.
         let traits = key.kind().traits();
         let is_voted = traits.locking == Locking::Never || !traits.is_contested && member.queue.contains(key);
         let Some(right) = self.right_one(key, &copies, is_voted, vouching).await else {
@@ -259,7 +259,7 @@ impl Set {
         self.replace(at, key, right).await.map(|replaced| (if replaced { bytes } else { 0 }, true))
     }
 
-    /// Gives replica `at` the body that won a vote, unless it holds another, which may be the last sound one.
+    /// Gives replica `at` the body that won a vote, unless it holds another, which may be the last intact one.
     async fn follow_vote(
         &self,
         at: usize,

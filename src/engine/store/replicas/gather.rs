@@ -7,8 +7,8 @@ use tokio::task::JoinSet;
 /// The grace period, as a multiple of the time it took for enough replicas to answer.
 const GRACE_FACTOR: u32 = 4;
 
-/// Passes each replica's index and result to `see`, which returns true once it has enough. The others then
-/// get four times the elapsed time, but at least `least`, before they are abandoned.
+/// Passes each replica's index and result to a callback, which returns true once it has enough. The others then get
+/// four times the elapsed time, but at least the minimum grace period, before they are abandoned.
 pub(super) async fn gather<T: Send + 'static>(
     mut work: JoinSet<(usize, T)>,
     least: Duration,

@@ -1,9 +1,9 @@
-//! Finds out by listings what the disks among the replicas lack.
+//! Compares listings to find and copy the objects that disk replicas are missing.
 //!
-//! A queue says what an address has missed, but the disk there may be another than yesterday, or an older copy. Buckets and
-//! `lifeboat serve` are left to `replica sync`: a host may have no right to copy what others have written.
+//! A queue records what a location has missed, but the disk there may have been swapped or rolled back. Buckets and
+//! `lifeboat serve` are left to `replica sync`: a host may lack permission to copy what others have written.
 //!
-//! A mirror that cannot take the newer snapshots must not learn that the older ones are forgotten: it would have none left.
+//! A mirror with no room for newer snapshots must not receive the deletions of older ones: it would have none left.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::store::replicas::{FillContext, Filled, Member, Set};
 use crate::sys::space;
 
 impl Member {
-    /// Whether it is a directory, here or behind SFTP.
+    /// Whether the replica is a directory, local or over SFTP.
     pub fn is_disk(&self) -> bool {
         !Scheme::of(&self.spec.url).has_policy()
     }
@@ -30,7 +30,8 @@ impl Member {
 }
 
 impl Set {
-    /// Copies to each `wanted` disk what it lacks, and counts the rest against it. Returns the objects that only mirrors among them have.
+    /// Copies missing objects to each `wanted` disk, and records how many are still missing. Returns the objects on
+    /// those disks that no required replica has.
     pub async fn level(
         self: &Arc<Self>,
         wanted: fn(&Member) -> bool,
@@ -39,7 +40,7 @@ impl Set {
         let is_disk = |at: &usize| self.members[*at].is_disk() && self.members[*at].store().is_some();
         let disks: Vec<usize> =
             (0..self.members.len()).filter(is_disk).filter(|at| wanted(&self.members[*at])).collect();
-        // The only required replica has all that counts.
+        // A sole required replica is complete by definition.
         if disks.iter().all(|at| self.members[*at].is_required() && self.required().count() == 1) {
             return BTreeSet::new();
         }
@@ -84,7 +85,7 @@ impl Set {
             .collect()
     }
 
-    /// Gives the mirror `at` the newer data before it loses the older, as far as it has room for both.
+    /// Copies new data to the mirror `at` before old data is deleted there, as far as it has room for both.
     pub(super) async fn fill_before_deleting(
         self: &Arc<Self>,
         at: usize,
@@ -100,7 +101,7 @@ impl Set {
         }
     }
 
-    /// Leaves out each local mirror that has no room for the repository, even without what the others have deleted.
+    /// Excludes each local mirror that is too small for the repository, even after its pending deletions.
     pub async fn leave_out_small_mirrors(&self) {
         if self
             .members
@@ -133,7 +134,8 @@ impl Set {
         }
     }
 
-    /// Does not wait for a remote replica that has failed in this run. A full disk has too, and can still be listed.
+    /// Skips remote replicas that have failed in this run. Local ones are always listed: a full disk counts as failed,
+    /// but is readable.
     async fn census_of_healthy(&self) -> Census {
         let go =
             self.members.iter().map(|one| Scheme::of(&one.spec.url) == Scheme::Directory || one.takes_part());

@@ -26,7 +26,7 @@ impl Set {
 
     /// Every object on any replica, ignoring copies that are queued for deletion.
     pub(super) async fn list_union(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
-        // `sight()` listings cover every acknowledged object, though slower replicas may have more.
+        // A read quorum of listings covers every acknowledged object, though slower replicas may have more.
         let answers = self.list_some(prefix, self.sight()).await?;
         if self.heard(&answers) < self.sight() {
             self.mark_incomplete();
@@ -74,7 +74,7 @@ impl Set {
         Ok(answers)
     }
 
-    /// Lists the replicas in `go`. Once `enough` required ones answer, the rest get a grace period.
+    /// Lists the selected replicas. Once `enough` required ones answer, the rest get a grace period.
     pub(super) async fn list_all(&self, prefix: &str, go: &[bool], enough: usize) -> Vec<Option<Listing>> {
         let mut listings = JoinSet::new();
         for (at, member) in self.members.iter().enumerate().filter(|(at, _)| go[*at]) {

@@ -32,9 +32,9 @@ pub struct Token {
 }
 
 impl Set {
-    /// Reads `token` from every replica. Excludes those that do not answer, hold another repository, or are
-    /// empty and not listed in `welcome`. Returns those that take part without having shown what they hold,
-    /// and the repository that most hold.
+    /// Reads `token` from every replica. Excludes those that do not answer, hold another repository, or are empty and
+    /// not explicitly allowed to be. Returns the included replicas whose repository is unverified, and the id of the
+    /// repository that most hold.
     pub async fn meet(&self, token: &Token, welcome: &[String]) -> (Vec<Arc<Member>>, Option<String>) {
         let mut asked = JoinSet::new();
         for (at, member) in self.members.iter().enumerate().filter(|(_, member)| member.store().is_some()) {
@@ -88,7 +88,8 @@ impl Set {
     }
 
     /// Excludes each replica that has missed writes and no longer answers, unless the quorum needs it. A listing would
-    /// wait minutes for it. Disks stay: they are filled next, and on a slow line the answer queues behind their data.
+    /// wait minutes for it. Disks are kept: they are synced next, and on a slow link the response queues behind their
+    /// data.
     pub async fn leave_out_silent(&self) {
         let Ok(key) = Key::new(ObjectKind::Config.prefix()) else { return };
         for member in self.members.iter().filter(|one| !one.is_disk() && !one.queue.is_empty()) {

@@ -37,11 +37,11 @@ pub struct Member {
     pub repaired: AtomicU64,
     /// Objects that its last listing lacked, although they are not queued for it.
     pub lacking: AtomicU64,
-    /// Whether that listing lacked a snapshot or what one may need, queued or not.
+    /// Whether that listing lacked a snapshot or data that a snapshot may need, queued or not.
     pub lacks_data: AtomicBool,
     /// True while the replica is excluded pending its first answer.
     pub is_awaited: AtomicBool,
-    /// Set once the replica has refused a side file.
+    /// Set once the replica has refused a sidecar.
     pub refuses_sides: AtomicBool,
     /// Number of damaged objects this replica has returned.
     damages: AtomicU32,
@@ -150,7 +150,7 @@ impl Member {
         self.store().is_some() && self.health().breaker.admit(self.epoch.elapsed())
     }
 
-    /// Whether to ask it when all replicas are asked. Damaged data alone is no reason to leave it behind.
+    /// Whether to include it in requests to all replicas. Returning damaged data does not exclude it.
     pub fn takes_part(&self) -> bool {
         self.admits() || self.is_misled()
     }
@@ -259,7 +259,7 @@ impl Member {
             .await
     }
 
-    /// An older `serve` or bucket policy refuses all side files. Such a replica is neither down nor behind.
+    /// An older `serve` or bucket policy refuses all sidecars. Such a replica is neither down nor behind.
     fn excuse(&self, key: &Key, result: Result<(), StoreError>) -> Result<(), StoreError> {
         match result {
             Err(StoreError::Denied { .. }) if key.kind() == ObjectKind::Parity => {
@@ -327,7 +327,7 @@ pub fn is_answer(error: &StoreError) -> bool {
     )
 }
 
-/// Adds a request and its bytes to what its replica still has to do, until dropped.
+/// Counts a request and its bytes as outstanding on a replica, until dropped.
 struct UnderWay<'a> {
     member: &'a Member,
     bytes: u64,

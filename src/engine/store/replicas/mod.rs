@@ -76,7 +76,7 @@ use crate::sys::error::SysError;
 use crate::sys::home::is_url;
 
 const NOTES_MAX: usize = 1000;
-/// Maximum keys tracked in `doubts`.
+/// Maximum keys whose failed verifications are counted.
 const DOUBTS_MAX: usize = 65_536;
 
 /// A replica's configuration, with its store or the reason the store could not be opened.
@@ -188,7 +188,7 @@ impl Set {
         self.required().count() + 1 - self.quorum()
     }
 
-    /// The replicas that have refused side files.
+    /// The replicas that have refused sidecars.
     pub fn refusing_sides(&self) -> impl Iterator<Item = &Arc<Member>> {
         self.members.iter().filter(|one| one.refuses_sides.load(Ordering::Relaxed))
     }

@@ -1,7 +1,7 @@
 //! Reads individual copies, and replaces bad ones with a copy known to be good.
 //!
-//! This module cannot verify a copy: the floors above check encryption, ids and signatures. They request the
-//! copies one by one and report which is good.
+//! This module cannot verify a copy: the layers above check encryption, ids and signatures. They request the copies one
+//! by one and report which is good.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

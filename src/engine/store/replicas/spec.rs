@@ -81,7 +81,7 @@ pub enum ReadPolicy {
     Fastest,
     /// Each in turn.
     RoundRobin,
-    /// The one with the fewest requests under way.
+    /// The one with the fewest requests in flight.
     LeastConnections,
     /// Always the same one for an object, which suits caches in front of the stores.
     Hash,

@@ -1,4 +1,4 @@
-//! The certificates by which this machine trusts a bucket's server, and which a new machine would lack.
+//! The custom CA certificates that this machine uses for a bucket's server, which a new machine would lack.
 
 use std::path::PathBuf;
 
@@ -25,7 +25,8 @@ fn within(path: PathBuf) -> Vec<PathBuf> {
     path.read_dir().map_or(vec![path], |entries| entries.flatten().map(|entry| entry.path()).collect())
 }
 
-/// Those of the bucket's bundle, or else those added to the system's, as PEM. A private key in the same file stays out.
+/// The certificates in the bucket's CA bundle, or else those added to the system trust store, as PEM. Private keys in
+/// the same files are omitted.
 pub fn private(options: &S3Options) -> String {
     let files = match (&options.ca_bundle, &options.endpoint) {
         (Some(bundle), _) => vec![bundle.clone()],

@@ -93,8 +93,8 @@ async fn credentials_of(shared: &SdkConfig) -> Result<Credentials, CredentialsEr
     asking.unwrap_or_else(|_| Err(CredentialsError::provider_timed_out(CREDENTIALS_WAIT_MAX)))
 }
 
-/// Agrees to pay in every request. S3 refuses any other request to such a bucket, and not every operation of
-/// the SDK has a field for it.
+/// Adds the requester-pays header to every request. S3 refuses any other request to such a bucket, and not every
+/// operation of the SDK has a field for it.
 #[derive(Debug)]
 struct RequesterPays;
 
@@ -222,7 +222,7 @@ fn check_bundle(pem: &[u8]) -> Result<(), String> {
     if roots.is_empty() { Err("there is no certificate in it".into()) } else { Ok(()) }
 }
 
-/// Adds Content-MD5 to a request with an XML body. The SDK sends a newer checksum, which older servers do not count.
+/// Adds Content-MD5 to a request with an XML body. The SDK sends a newer checksum, which older servers do not accept.
 pub(super) fn add_md5(request: &mut HttpRequest) {
     if let Some(digest) = request.body().bytes().map(Md5::digest) {
         request.headers_mut().insert("content-md5", STANDARD.encode(digest));

@@ -76,7 +76,7 @@ impl Extra {
 }
 
 impl S3Store {
-    /// Finds the optional features. Keys beginning with `spare` must be unused; objects may remain there.
+    /// Finds the optional features. Keys beginning with the given key must be unused; objects may remain there.
     pub fn features(&self, spare: &Key) -> StoreFuture<'_, Features> {
         let spare = spare.clone();
         Box::pin(async move {
@@ -124,14 +124,14 @@ impl S3Store {
         let is_back = self.stat_now(key).await.is_ok();
         match self.delete_version(key, &version.id).await {
             Ok(()) => {}
-            // By the bucket's default retention.
+            // Locked by the bucket's default retention.
             Err(StoreError::Locked { .. }) => self.delete_now(key).await?,
             Err(error) => self.delete_now(key).await.and(Err(error))?,
         }
         Ok(is_read && is_back)
     }
 
-    /// What is wrong, unless the server reports the retention that is `wanted`.
+    /// Describes the problem if the server does not report the `wanted` retention.
     async fn lacks(
         &self,
         key: &Key,
@@ -152,7 +152,7 @@ impl S3Store {
         let mut trial =
             RetentionTrial { honoured: Extra::Unknown, fault: None, can_bypass: false, left: None };
         let locked = match self.put_locked(key, LockMode::Governance).await {
-            // The rights of a role are for one mode.
+            // A role's policy allows only one lock mode.
             Err(StoreError::Denied { .. }) => self.put_locked(key, LockMode::Compliance).await,
             locked => locked,
         };

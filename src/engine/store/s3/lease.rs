@@ -18,11 +18,11 @@ const EARLY: Duration = Duration::from_secs(300);
 /// The least time between two renewals that the server has not asked for.
 const PAUSE: Duration = Duration::from_secs(10);
 
-/// Something that works until a certain time.
+/// A value that expires and is renewed on demand.
 pub struct Lease<T> {
     held: Mutex<Option<Held<T>>>,
     is_refused: AtomicBool,
-    /// When credentials could last not be had at all, with the location and the reason.
+    /// The time, location and reason of the last failure to obtain initial credentials.
     failure: std::sync::Mutex<Option<(Instant, String, String)>>,
 }
 
@@ -56,7 +56,7 @@ impl<T: Clone> Lease<T> {
         let asked = Instant::now();
         let mut held = self.held.lock().await;
         let failure = || self.failure.lock().unwrap_or_else(PoisonError::into_inner);
-        // Whoever has waited for an attempt shares its failure: a person who has declined is not asked again.
+        // Callers that waited for an attempt share its failure, so a user who declined is not prompted again.
         if let Some((_, location, why)) = failure().clone().filter(|(at, ..)| *at > asked && held.is_none()) {
             return Err(StoreError::Credentials { location, why });
         }

@@ -1,4 +1,4 @@
-//! Tells whose S3 server a bucket is on, because each takes rights in a form of its own.
+//! Detects the vendor of an S3 server, because each has its own format for permissions.
 
 use aws_sdk_s3::config::http::HttpResponse;
 
@@ -27,7 +27,8 @@ const DOMAINS: [(&str, Maker); 4] = [
     ("storage.googleapis.com", Maker::Google),
 ];
 
-/// The maker, by the answer for a missing object. A proxy replaces the header `Server`, but not the ids of a request.
+/// Detects the vendor from the response for a missing object. A proxy replaces the header `Server`, but not the ids of
+/// a request.
 fn of_answer(answer: &HttpResponse) -> Option<Maker> {
     let header = |name: &str| answer.headers().get(name).unwrap_or_default();
     let (server, request, host) = (header("server"), header("x-amz-request-id"), header("x-amz-id-2"));
@@ -45,7 +46,7 @@ fn of_answer(answer: &HttpResponse) -> Option<Maker> {
 }
 
 impl S3Store {
-    /// `None` for any other server. Sends a request only if the address does not tell.
+    /// `None` for any other server. Sends a request only if the endpoint does not identify the vendor.
     pub fn maker(&self) -> StoreFuture<'_, Option<Maker>> {
         Box::pin(async move {
             let named = DOMAINS

@@ -5,8 +5,8 @@
 //! - One call is one attempt; retries are a wrapper. The exception is the server's answer that two
 //!   conditional writes collided and neither was evaluated: it is retried here, because the contract has no
 //!   error for it.
-//! - Payloads are not signed, which would hash them twice: their checksum is a signed header, and their
-//!   contents are authenticated by the floors above.
+//! - Payloads are not signed, which would hash them twice: their checksum is a signed header, and their contents are
+//!   authenticated by the layers above.
 
 /// Starts building a request for one object.
 macro_rules! request {
@@ -395,7 +395,7 @@ impl S3Store {
     }
 }
 
-/// Whether this is a refusal whose reason only the body of an answer would give.
+/// Whether the cause of this error is given only in the response body.
 fn is_unexplained(error: &StoreError) -> bool {
     match error {
         StoreError::Service { code, .. } => &**code == "HTTP 400",

@@ -230,7 +230,8 @@ impl S3Options {
         host.is_some_and(|rest| rest.ends_with(['.', '/']))
     }
 
-    /// What an object of this class costs beyond its space, by the price lists of Amazon, Google and Wasabi.
+    /// The minimum storage duration and retrieval fees of this class, from the price lists of Amazon, Google and
+    /// Wasabi.
     pub fn bill(&self, class: Option<&str>, written: Timestamp) -> Option<Bill> {
         let (days, charges_reads) = match class {
             Some("STANDARD_IA" | "ONEZONE_IA" | "NEARLINE") => (30, true),
@@ -258,7 +259,7 @@ impl S3Options {
         self.first_byte_timeout.unwrap_or(self.timeout)
     }
 
-    /// How long a transfer may stand still.
+    /// How long a transfer may stall.
     pub fn transfer_timeout(&self) -> Duration {
         self.stall_timeout.unwrap_or(self.timeout)
     }

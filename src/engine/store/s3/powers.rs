@@ -1,7 +1,7 @@
-//! What an access key can do to stored data, found by trying it: a server may take a policy and ignore parts of it.
+//! What an access key can do to stored data, found by probing: a server may accept a policy and ignore parts of it.
 //!
-//! The victim is the side file of a pack that does not exist. Each role has the same rights to it as to a pack, nothing
-//! reads it, and `prune` deletes it if this key cannot.
+//! The test object is the sidecar of a pack that does not exist. Each role has the same permissions on it as on a pack,
+//! nothing reads it, and `prune` deletes it if this key cannot.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -18,17 +18,19 @@ use crate::store::{StoreFuture, side};
 pub struct Powers {
     pub replaces: bool,
     pub deletes: bool,
-    /// Whether the first contents are gone for good: the bucket keeps no versions, or this key has deleted that one.
+    /// Whether the original contents are permanently lost: the bucket keeps no versions, or this key has deleted that
+    /// one.
     pub destroys: bool,
 }
 
-/// Whether the server has carried a request out. An error that is no refusal proves nothing.
+/// Whether the server allowed a request. Errors other than refusals are inconclusive, and are returned.
 fn obeys(result: Result<(), StoreError>) -> Result<bool, StoreError> {
     result.map(|()| true).or_else(|error| if is_refusal(&error) { Ok(false) } else { Err(error) })
 }
 
 impl S3Store {
-    /// Writes an object, locked for a minute in the mode `lock`, and tries to get rid of it. `pack` is an unused name.
+    /// Writes an object, locked for a minute in the mode `lock`, and tries to overwrite and delete it. `pack` is an
+    /// unused name.
     pub fn powers<'a>(&'a self, pack: &'a str, lock: Option<LockMode>) -> StoreFuture<'a, Powers> {
         Box::pin(async move {
             let key =

@@ -161,7 +161,7 @@ impl S3Store {
         let times: Option<Vec<Timestamp>> = found.iter().map(seaweed_time).collect();
         found.iter_mut().zip(times.iter().flatten()).for_each(|(version, time)| version.modified = *time);
         newest_first(&mut found);
-        // People name whole seconds, and mean all of that second.
+        // Users give times in whole seconds, and mean the whole second.
         found.iter_mut().filter(|_| times.is_some()).for_each(|version| version.modified.nanos = 0);
         Ok(found)
     }
@@ -262,7 +262,7 @@ fn has_wrong_root(response: &HttpResponse) -> bool {
     response.status().is_success() && body.contains("<ObjectLockRetention")
 }
 
-/// No id with a time in it is older.
+/// Lower bound for a plausible timestamp in a version id.
 const YEAR_2023_SECONDS: i64 = 1_672_531_200;
 
 /// The creation time in a version id that is a ULID (<https://github.com/ulid/spec>).

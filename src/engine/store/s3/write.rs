@@ -5,8 +5,8 @@
 //! (older Ceph, Garage). On such servers a contested key is looked up first, which protects writers that do
 //! not race. `init` tests whether racing writers are protected too, and records the result in the repository.
 //!
-//! A refusal comes after the whole body was sent, so it is remembered for the next process. That only leaves the
-//! condition off keys that are used once: contested ones are small, and show when the server has learnt it.
+//! A refusal comes after the whole body was sent, so it is remembered for the next process. The condition is then
+//! omitted only for single-use keys: contested objects are small, and reveal when the server gains support.
 //!
 //! An unacknowledged write may still have succeeded. This module does not guess: the error says that the
 //! outcome is unknown, and a retry recognises its own object by the contents.
@@ -75,7 +75,7 @@ impl S3Store {
                 // A policy may demand the condition by now.
                 Err(StoreError::Denied { .. }) if goes_by_habit => goes_by_habit = false,
                 Ok(()) if is_new == was_refused => {
-                    // A wrong note only costs requests.
+                    // A stale marker file only costs requests.
                     let _ = habit.map(|file| {
                         if is_new {
                             remove_if_present(file)
@@ -142,7 +142,7 @@ impl S3Store {
                     request.headers_mut().insert("x-amz-sdk-checksum-algorithm", algorithm);
                 }
             });
-        // An upload stands still as well while the server prepares its response.
+        // An upload also makes no progress while the server prepares its response.
         let limit = self.options.transfer_timeout().max(self.options.response_timeout());
         match while_progressing(request.send(), &progress, limit).await {
             Ok(Ok(done)) => Ok(done),

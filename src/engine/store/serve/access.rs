@@ -1,4 +1,4 @@
-//! Decides which requests `lifeboat serve` carries out. Nothing reaches the directory but a [`Job`].
+//! Decides which requests `lifeboat serve` carries out. Only a validated [`Job`] reaches the directory.
 
 use std::ops::Range;
 
@@ -10,7 +10,7 @@ use crate::store::serve::wire::{Op, Request};
 use crate::store::side;
 use crate::store::ssh::fault::Fault;
 
-/// The most folders above an object that a writer adds. Folders are never removed, and no quota counts them.
+/// Maximum directory depth of an object that a writer adds. Folders are never removed, and no quota counts them.
 const DEPTH_MAX: usize = 5;
 
 /// What a login may do.
@@ -62,7 +62,7 @@ impl Access {
             Op::Put => return Err(self.denial()),
             Op::Get => Job::Get(key_to(Act::Read)?, request.end),
             Op::Range => Job::Range(key_to(Act::Read)?, request.start..request.end),
-            // It tells no more than a listing, which every role may have.
+            // This reveals no more than a listing, which every role may request.
             Op::Stat => Job::Stat(key()?),
             Op::List => check_prefix(&request.key).map(|()| Job::List(request.key.clone()))?,
             Op::Delete => Job::Delete(key_to(Act::Delete)?),
@@ -77,8 +77,9 @@ impl Access {
         Fault::Denied { why: format!("this key has the rights of a {}", roles.join(" and a ")) }
     }
 
-    /// Refuses a writer what would be harmless in a bucket: in a directory, a file named `packs/ab` would keep
-    /// every host from making that folder, and nothing would ever list or remove a file named like litter.
+    /// Rejects a writer's keys that would be harmless in a bucket: in a directory, a file named `packs/ab` would keep
+    /// every host from making that folder, and nothing would ever list or remove a file with a junk name such as
+    /// `.DS_Store`.
     fn well_placed(&self, key: Key) -> Result<Key, Fault> {
         let object = side::object_of(&key).unwrap_or_else(|| key.clone());
         let names: Vec<&str> = object.as_str().split('/').collect();

@@ -1,6 +1,6 @@
 //! The client's side of one connection to `lifeboat serve`: many requests at once, answered in any order.
 //!
-//! One task writes and one reads, so that an operation that is given up never leaves half a message.
+//! One task writes and one reads, so that a cancelled operation never leaves a partial message.
 
 use std::collections::HashMap;
 use std::io;
@@ -18,13 +18,13 @@ use crate::store::ssh::address::SshAddress;
 use crate::store::ssh::fault::Fault;
 use crate::store::ssh::pool::Session;
 
-/// The most memory that is set aside on the server's word alone.
+/// Maximum memory preallocated for a size that the server announces.
 const RESERVED_MAX_BYTES: u64 = 64 << 20;
 const ENDED: &str = "the connection has ended";
 
 type Answer = Result<(Reply, Bytes), Fault>;
 
-/// The requests that await a reply, each with the most bytes that it may bring; `None` after the last reply.
+/// The requests that await a reply, each with its maximum reply size; `None` after the last reply.
 #[derive(Clone)]
 struct Waiting(Arc<Mutex<Option<Waiters>>>);
 
@@ -112,7 +112,7 @@ async fn read_line(input: &mut BufReader<ChildStdout>) -> io::Result<Vec<u8>> {
 
 async fn read_all(mut input: BufReader<ChildStdout>, waiting: Waiting) {
     while read_reply(&mut input, &waiting).await.is_some() {}
-    // Dropping the senders tells all who wait.
+    // Dropping the senders wakes all waiters.
     *waiting.lock() = None;
 }
 
@@ -121,7 +121,7 @@ async fn read_reply(input: &mut BufReader<ChildStdout>, waiting: &Waiting) -> Op
     let reply: Reply = wire::decode(&read_line(input).await.ok()?).ok()?;
     let (max_bytes, tell) = waiting.lock().as_mut()?.remove(&reply.id)?;
     let announced_bytes = reply.bytes;
-    // A request that was given up has nobody to tell.
+    // Send errors are ignored: a cancelled request has no receiver.
     if announced_bytes > max_bytes {
         let _ = tell.send(Err(Fault::lost("the server announced more bytes than were asked for")));
         return None;

@@ -1,7 +1,7 @@
 //! `lifeboat serve` and its client: the store contract over standard input and output, for a forced command.
 //!
-//! An SFTP account can delete whatever it has written. This server holds each login to the rights of a role, so
-//! a stolen host can add to a repository, but cannot delete, replace or hide anything. Role and host come from
+//! An SFTP account can delete whatever it has written. This server restricts each login to the permissions of a role,
+//! so a stolen host can add to a repository, but cannot delete, replace or hide anything. Role and host come from
 //! `authorized_keys`, never from the client, and the server needs no key of the repository.
 
 pub mod access;
@@ -70,7 +70,7 @@ impl ServedStore {
         let asking = self.pool.run((action, shown), bytes, move |line| async move {
             self.facts.get_or_init(|| ServerFacts { lacks_sync: false, roles: line.roles.clone() });
             let (reply, body) = match line.ask(request, body, max_bytes).await {
-                // Only reads can go on where they broke off.
+                // Only reads can be resumed.
                 Err(Fault::Lost { why, .. }) if !matches!(op, Op::Get | Op::Range) => Err(Fault::lost(why)),
                 answer => answer,
             }?;

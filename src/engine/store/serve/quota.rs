@@ -1,8 +1,8 @@
 //! Limits what one host keeps in a served directory.
 //!
-//! A pack's name does not say whose it is, so each host has a ledger in `tmp/`, where no key reaches: a total,
-//! then a line for each object that it added. Once the total would pass the quota, the lines of objects that
-//! are gone are dropped. The ledger stays locked during a write, so that all connections of a host take turns.
+//! A pack's name does not say whose it is, so each host has a ledger in `tmp/`, which no key can address: a total, then
+//! a line for each object that it added. Once the total would pass the quota, the lines of objects that are gone are
+//! dropped. The ledger stays locked during a write, so that all connections of a host take turns.
 
 use std::fs::{DirBuilder, File};
 use std::io::{self, BufRead as _, BufReader, Seek as _};
@@ -19,7 +19,7 @@ use crate::sys::lock;
 
 /// Objects are charged in whole blocks, so that empty ones cannot use up the disk's inodes.
 const BLOCK_BYTES: u64 = 4096;
-/// Room beyond the quota for the statements in which a host reports that its backups fail.
+/// Room beyond the quota for host reports, so that a host can still report that its backups fail.
 const STATEMENTS_BYTES: u64 = 1 << 20;
 /// The first line has twenty digits.
 const HEAD_BYTES: u64 = 21;

@@ -1,7 +1,7 @@
 //! The server's side: reads requests, and carries out those that are allowed, each on a thread of its own.
 //!
-//! The directory store does the work, so no key leaves the directory and no link is followed. The client may
-//! be a thief: what it can make this process hold in memory is bounded, and a refused body is never kept.
+//! The directory store does the work, so no key leaves the directory and no link is followed. The client may be an
+//! attacker: what it can make this process hold in memory is bounded, and a refused body is never kept.
 
 use std::io::{self, BufRead, Read as _, Write};
 use std::path::{Path, PathBuf};
@@ -20,10 +20,10 @@ use crate::store::serve::wire::{self, Entry, Hello, Reply, Request, VERSION, Wel
 use crate::store::ssh::fault::Fault;
 use crate::store::{BlockingStore as _, ObjectMeta};
 
-/// The most requests that are worked on at once, and the most bytes that they hold unless one is alone.
+/// Limits on concurrent requests and on their total bytes. A single request may exceed the byte limit.
 const JOBS_MAX: usize = 32;
 const HELD_MAX_BYTES: u64 = 96 << 20;
-/// What a listing is assumed to hold.
+/// The assumed size of a listing.
 const LISTING_BYTES: u64 = 16 << 20;
 
 /// What `authorized_keys` says about a login.
@@ -88,7 +88,7 @@ impl Service {
                 format!("the server speaks version {VERSION} of the protocol; update the older Lifeboat");
             return Err(Fault::Invalid { why });
         }
-        // Not even a folder inside will do: rights are given by names, counted from the top.
+        // Subdirectories are refused too: permissions match keys relative to the root.
         let real = |path: &Path| path.canonicalize().or_else(|_| std::path::absolute(path)).ok();
         if real(Path::new(&hello.path)).is_none_or(|meant| Some(meant) != real(&self.directory)) {
             let why = format!("this key is for {} and no other directory", self.directory.display());

@@ -13,7 +13,7 @@ use crate::base::time::Timestamp;
 use crate::store::ssh::fault::Fault;
 
 pub const VERSION: u32 = 1;
-/// The longest line, with its end.
+/// Maximum line length, including the newline.
 pub const LINE_MAX_BYTES: u64 = 8 << 10;
 
 /// The client's first message.

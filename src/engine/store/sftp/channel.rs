@@ -27,7 +27,7 @@ pub enum SftpError {
     Garbled,
 }
 
-/// Who waits for which reply; once the session is over, why.
+/// The waiter for each request id, or the reason why the session ended.
 type Waiting = Result<HashMap<u32, oneshot::Sender<Reply>>, SftpError>;
 
 pub struct Channel {

@@ -1,9 +1,9 @@
 //! A store in a directory on an SFTP server, laid out like a local one.
 //!
-//! An object is written in `tmp/`, synced, and given its name by the protocol's plain rename, which OpenSSH
-//! refuses if the name is taken. Other servers overwrite instead, so a create also looks first; the first create
-//! that finds its name taken tries out which kind this server is. Requests that need not wait for each other
-//! are sent together: a create takes three round trips, a read two.
+//! An object is written in `tmp/`, synced, and given its name by the protocol's plain rename, which OpenSSH refuses if
+//! the name is taken. Other servers overwrite instead, so a create also checks for the name first; the first create
+//! that finds its name taken probes how this server behaves. Requests that need not wait for each other are sent
+//! together: a create takes three round trips, a read two.
 
 mod channel;
 mod read;

@@ -1,4 +1,4 @@
-//! Reads and listings over SFTP. Whatever the server says is bounded before it is kept.
+//! Reads and listings over SFTP. Sizes from the server are bounded before memory is allocated.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -14,7 +14,7 @@ use crate::store::sftp::session::{Handle, Sftp, WINDOW_BYTES, if_possible, send,
 use crate::store::sftp::wire::{Attributes, FileType, FolderEntry, Request, StatusCode, Verb};
 use crate::store::ssh::fault::Fault;
 
-/// The most memory that is set aside on the server's word alone.
+/// Maximum memory preallocated for a size that the server announces.
 const RESERVED_MAX_BYTES: u64 = 64 << 20;
 /// A reply holds about a hundred entries; this many are asked for at once, at first and at most.
 const PAGES: (usize, usize) = (2, 64);
@@ -74,7 +74,7 @@ impl Sftp {
         file.close().await.map(|()| true)
     }
 
-    /// Appends the bytes of `range` to `body`, in order, so that what has arrived is a beginning.
+    /// Appends the bytes of `range` to `body`, in order, so that a partial result is a prefix.
     async fn fill(&self, file: &Handle<'_>, range: Range<u64>, body: &mut Vec<u8>) -> Result<(), Fault> {
         // The cast is lossless: no piece is larger than `read_bytes`.
         let ask = |from: u64, to: u64| (to, send(self.raw.read(file.name(), from, (to - from) as u32)));
@@ -111,7 +111,7 @@ impl Sftp {
     /// The entries of a folder; none if there is no such folder.
     pub async fn entries(&self, folder: &str) -> Result<Vec<FolderEntry>, Fault> {
         match self.read_folder(folder).await {
-            // A link that leads nowhere is no empty folder.
+            // A dangling symlink must not look like an empty directory.
             Err(Fault::NotFound) if !folder.is_empty() => {
                 match if_possible(self.raw.lstat(self.path(folder)).await)? {
                     Some(found) if found.file_type() == FileType::Symlink => Err(link(folder)),

@@ -68,7 +68,7 @@ impl<'a> Handle<'a> {
         self.name.clone().unwrap_or_default()
     }
 
-    /// Closes it, for those who need the answer: some servers report a failed write only then.
+    /// Closes the handle and waits for the result: some servers report a failed write only then.
     pub async fn close(mut self) -> Result<(), Fault> {
         let name = self.name.take().unwrap_or_default();
         self.raw.close(name).await?;
@@ -166,7 +166,7 @@ impl Sftp {
         }
     }
 
-    /// The right to have `count` files open at once.
+    /// Acquires a permit for `count` open files.
     pub async fn permit(&self, count: usize) -> Result<SemaphorePermit<'_>, Fault> {
         let count = count.min(HANDLES_MAX) as u32;
         self.handles.acquire_many(count).await.map_err(|_| Fault::lost("the SFTP session has ended"))

@@ -1,4 +1,4 @@
-//! What an SFTP store does in `tmp/` besides writing objects: it sweeps, keeps a reserve, and tries the server.
+//! Housekeeping in an SFTP store's `tmp/`: removes abandoned files, maintains the space reserve, and probes the server.
 
 use ring::rand::{SecureRandom as _, SystemRandom};
 
@@ -50,7 +50,7 @@ impl Sftp {
         self.fill_file(file, body).await.map(drop)
     }
 
-    /// Tries whether the plain rename replaces a file.
+    /// Probes whether the plain rename replaces a file.
     pub async fn rename_overwrites(&self) -> Result<bool, Fault> {
         let (one, other) = (self.draft_path()?, self.draft_path()?);
         self.write_file(one.clone(), b"one").await?;
@@ -61,7 +61,7 @@ impl Sftp {
         Ok(overwrites)
     }
 
-    /// The fault for a write of `bytes` that failed with `why`. The protocol has no status for a full disk.
+    /// The error for a write of `bytes` that failed with `why`. The protocol has no status for a full disk.
     pub async fn explain_failure(&self, why: &str, bytes: u64) -> Fault {
         const READ_ONLY: u64 = 1;
         let asking =

@@ -1,7 +1,7 @@
 //! Writes and deletions over SFTP.
 //!
-//! A directory is synced right behind the request that changes it, without waiting for the answer in between.
-//! That relies on a server that works through its requests in order, as those with `fsync@openssh.com` do.
+//! A directory is synced directly after the request that changes it, without waiting for that reply. That relies on a
+//! server that works through its requests in order, as those with `fsync@openssh.com` do.
 
 use std::collections::{HashSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,14 +20,14 @@ use crate::sys::parallel::lock;
 /// File name prefix of unfinished writes, as in a local directory.
 pub const DRAFT: &str = "write-";
 
-/// What a store knows across its connections.
+/// State shared by all connections of a store.
 #[derive(Debug, Default)]
 pub struct Memory {
     /// Folders whose names are known to be durable.
     durable: Mutex<HashSet<String>>,
     /// Drafts whose connection was lost.
     leftovers: Mutex<Vec<String>>,
-    /// Creates of one contested key take turns, so that even a lax server has one winner in this process.
+    /// Serialises creates of one contested key, so that this process has a single winner even without exclusive create.
     turns: [tokio::sync::Mutex<()>; 32],
     has_swept: AtomicBool,
     /// Whether the server's plain rename overwrites, once that was tried.
@@ -35,7 +35,7 @@ pub struct Memory {
     pub lacks_sync: AtomicBool,
 }
 
-/// An object on its way.
+/// A write in progress.
 struct Writing<'a> {
     key: &'a Key,
     body: &'a [u8],
@@ -140,7 +140,7 @@ impl Sftp {
         if !self.fill_file(file.map_err(denied)?, body).await? {
             memory.lacks_sync.store(true, Ordering::Relaxed);
         }
-        // The object that it replaces may still be mendable.
+        // The object that it replaces may still be repairable.
         if replace && !self.holds(draft, body).await? {
             return Err(Fault::failed("its disk gives back other bytes than were written"));
         }

@@ -11,7 +11,8 @@ use crate::base::recycle;
 use crate::store::side::layout::Layout;
 use crate::store::side::transform;
 
-/// The parity shards, put together. `fill` gets the number of a shard, and room for the object from there on.
+/// Computes the concatenated parity shards. `fill` receives a shard number and a buffer to fill with the object's bytes
+/// from that shard on.
 pub fn encode<E>(
     layout: Layout,
     mut fill: impl FnMut(usize, &mut [u8]) -> Result<(), E>,
@@ -35,8 +36,8 @@ pub fn encode<E>(
     Ok(memory)
 }
 
-/// The shards `lost`, which are in ascending order; `None` if there are too many. `parity` has the intact parity
-/// shards with their numbers, and `rest` is what [`encode`] gives with zeros in place of the lost shards.
+/// Reconstructs the shards `lost`, which are in ascending order; `None` if there are too many. `parity` has the intact
+/// parity shards with their numbers, and `rest` is what [`encode`] gives with zeros in place of the lost shards.
 pub fn decode(
     layout: Layout,
     lost: &[usize],

@@ -1,6 +1,6 @@
-//! The bytes of a side file; FORMAT.md §21 specifies them.
+//! The sidecar file format, specified in FORMAT.md §21.
 //!
-//! The hash of a shard is a CRC-64. It only has to find accidents: whoever forges a side file can forge a
+//! The hash of a shard is a CRC-64. It only has to detect accidental damage: whoever forges a sidecar can forge a
 //! cryptographic hash in it too, and that would take several times as long as the parity itself.
 
 use std::convert::Infallible;
@@ -21,8 +21,8 @@ fn sum(bytes: &[u8]) -> [u8; SUM_BYTES] {
     crc64_nvme(bytes).to_le_bytes()
 }
 
-/// Makes a side file. `read` fills a buffer from an offset in the object; `write` takes each byte of the result
-/// once, in any order.
+/// Writes a sidecar. `read` fills a buffer from an offset in the object; `write` takes each byte of the result once, in
+/// any order.
 pub fn write<E>(
     layout: Layout,
     mut read: impl FnMut(u64, &mut [u8]) -> Result<(), E>,
@@ -54,7 +54,7 @@ pub fn write<E>(
     write(body.end as u64, &[table, head].concat())
 }
 
-/// The side file of an `object` that is in memory.
+/// The sidecar of an `object` that is in memory.
 pub fn encode(layout: Layout, object: &[u8]) -> Bytes {
     let mut file = vec![0; layout.file_bytes() as usize];
     let Ok(()) = write::<Infallible>(layout, copy_from(object), |offset, bytes| {
@@ -64,7 +64,7 @@ pub fn encode(layout: Layout, object: &[u8]) -> Bytes {
     file.into()
 }
 
-/// A side file of which at least one header is intact.
+/// A sidecar of which at least one header is intact.
 #[derive(Clone, Debug)]
 pub struct SideFile {
     pub layout: Layout,
@@ -108,7 +108,7 @@ impl SideFile {
         stored.enumerate().filter(is_intact).collect()
     }
 
-    /// Whether the file agrees with its own checksums. That takes no look at the object.
+    /// Whether the file agrees with its own checksums. Does not read the object.
     pub fn is_intact(&self) -> bool {
         self.bytes.len() as u64 == self.layout.file_bytes()
             && self.bytes.starts_with(&[&self.head[..], &self.table].concat())
@@ -116,7 +116,7 @@ impl SideFile {
             && self.shards().len() == self.layout.body().len().div_ceil(self.layout.shard_bytes)
     }
 
-    /// Whether the file is exactly what `object` gives.
+    /// Whether the file is exactly the sidecar of `object`.
     pub fn is_of(&self, object: &[u8]) -> bool {
         let compare = |offset: u64, bytes: &[u8]| {
             if self.bytes[offset as usize..].starts_with(bytes) { Ok(()) } else { Err(()) }
@@ -125,8 +125,8 @@ impl SideFile {
             && write(self.layout, copy_from(object), compare).is_ok()
     }
 
-    /// What this file can put in place of damaged parts. `read` fills a buffer from an offset in the object, with
-    /// any bytes where that cannot be read.
+    /// Computes replacements for the damaged parts of the object. `read` fills a buffer from an offset in the object,
+    /// with any bytes where that cannot be read.
     pub fn patch<E>(&self, mut read: impl FnMut(u64, &mut [u8]) -> Result<(), E>) -> Result<Patch, E> {
         let (layout, shards, mut patch) = (self.layout, self.shards(), Patch::default());
         patch.insert(0, Bytes::copy_from_slice(&self.head[SUMMED_BYTES - START_BYTES..SUMMED_BYTES]));
@@ -145,7 +145,7 @@ impl SideFile {
                     lost.push(number);
                 }
             }
-            // A failing disk is read no further than can help.
+            // Stop reading a failing disk once too many shards are lost to reconstruct.
             if lost.len() > shards.len() { Err(None) } else { Ok(()) }
         });
         let found = match rest {

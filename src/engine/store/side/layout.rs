@@ -1,4 +1,4 @@
-//! How an object is cut into shards, and how large its side file is.
+//! How an object is cut into shards, and how large its sidecar is.
 
 use std::ops::Range;
 
@@ -9,13 +9,13 @@ use crate::store::side::share::Share;
 /// An age file's header and nonce. Without them nothing of an object decrypts, so they are stored as they are.
 pub const START_BYTES: usize = 184;
 pub const SUM_BYTES: usize = 8;
-/// The mark, the layout, the object's start, and a checksum.
+/// The magic number, the layout, the object's start, and a checksum.
 pub const HEAD_BYTES: usize = 24 + START_BYTES + SUM_BYTES;
 const SHARD_MAX_BYTES: usize = 64 << 10;
 const SHARDS_MAX: u64 = 1 << 15;
-/// Shards are as small as this number allows: the more there are, the more scattered faults can be mended.
+/// Shards are as small as this number allows: the more there are, the more scattered errors can be repaired.
 const SHARDS_WANTED: u64 = 512;
-/// Any parity covers a stretch of this length, wherever it begins.
+/// Parity always covers a burst error of this length, at any offset.
 const STRETCH_BYTES: usize = 16 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +28,7 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// The layout for an object of this size; `None` if it gets no side file.
+    /// The layout for an object of this size; `None` if it gets no sidecar.
     pub fn choose(side: Side, share: Share, object_bytes: u64) -> Option<Self> {
         let shard_bytes = object_bytes.div_ceil(SHARDS_WANTED).next_power_of_two();
         let shard_bytes = shard_bytes.clamp(SECTOR_BYTES as u64, SHARD_MAX_BYTES as u64) as usize;
@@ -70,7 +70,7 @@ impl Layout {
         (self.object_shards() + self.parity_shards) * SUM_BYTES
     }
 
-    /// Where the copy or the parity lies in the side file.
+    /// Where the copy or the parity lies in the sidecar.
     pub fn body(self) -> Range<usize> {
         let start = HEAD_BYTES + self.table_bytes();
         let parity_bytes = self.parity_shards * self.shard_bytes;
@@ -81,7 +81,7 @@ impl Layout {
         (self.body().end + self.body().start) as u64
     }
 
-    /// No side file for an object of up to `object_bytes` is larger.
+    /// No sidecar for an object of up to `object_bytes` is larger.
     pub fn file_max_bytes(object_bytes: u64) -> u64 {
         object_bytes.saturating_add(object_bytes / 64 + SECTOR_BYTES as u64)
     }

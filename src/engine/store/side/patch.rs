@@ -1,4 +1,4 @@
-//! The mended parts of an object, laid over the rest while it is read.
+//! The reconstructed parts of an object, overlaid on the stored bytes during reads.
 //!
 //! A reader keeps only these parts in memory, and does not ask a failing disk for them again.
 

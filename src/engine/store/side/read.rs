@@ -1,4 +1,4 @@
-//! Fetches side files, and mends objects that are read whole.
+//! Fetches sidecars, and repairs objects that are read whole.
 
 use bytes::Bytes;
 
@@ -10,13 +10,13 @@ use crate::store::side::file::SideFile;
 use crate::store::side::layout::Layout;
 
 impl Client {
-    /// What can be read of the side file of the object `key`, which has at most `max_bytes`; `None` if it has none.
+    /// What can be read of the sidecar of the object `key`, which has at most `max_bytes`; `None` if it has none.
     pub fn get_side(&self, key: &Key, max_bytes: u64) -> Result<Option<Bytes>, StoreError> {
         side::key_of(key).map_or(Ok(None), |side| self.get_remains(&side, Layout::file_max_bytes(max_bytes)))
     }
 
-    /// Mends the object `key` in memory, and returns the first result that `accept` takes. Replicas are damaged
-    /// in different places, so each copy of the object is tried with each copy of its side file.
+    /// Repairs the object `key` in memory, and returns the first result that `accept` takes. Replicas are damaged in
+    /// different places, so each copy of the object is tried with each copy of its sidecar.
     pub fn get_mended<T>(
         &self,
         key: &Key,

@@ -1,4 +1,4 @@
-//! The transforms by which a group of shards becomes its share of the parity.
+//! The FFTs that compute a shard group's contribution to the parity.
 //!
 //! The library's fast engines first build 8 MiB of tables, for all 65,536 factors. A group has a few dozen, so with
 //! AVX2 only their tables are made, and the shards are transformed a column at a time, which stays in the cache.

@@ -1,4 +1,4 @@
-//! What a client and its clones have learnt about damaged objects, and who is told.
+//! Tracks the damaged objects that a client and its clones have found, and notifies an observer.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,11 +9,11 @@ use crate::store::key::Key;
 
 #[derive(Clone, Copy, Debug)]
 pub enum Incident<'a> {
-    /// This object is damaged in the store, and was mended in memory. Told once for each.
+    /// This object is damaged in the store, and was repaired in memory. Reported once per object.
     Mended(&'a Key),
     /// A replica had a damaged copy of this object, which was replaced from another.
     Replaced(&'a Key),
-    /// An object is stored, but its side file is not. Told once.
+    /// An object is stored, but its sidecar is not. Reported once.
     Unprotected(&'a StoreError),
 }
 
@@ -53,13 +53,13 @@ impl Watch {
         self.observer.iter().filter(|_| is_news).for_each(|observer| observer.0(incident));
     }
 
-    /// Call it only once the mended bytes are verified.
+    /// Call it only once the repaired bytes are verified.
     pub fn note_mended(&self, key: &Key) {
         let is_news = self.seen().mended.insert(key.clone());
         self.tell(is_news, Incident::Mended(key));
     }
 
-    /// The objects that had to be mended in memory.
+    /// The objects that had to be repaired in memory.
     pub fn mended(&self) -> BTreeSet<Key> {
         self.seen().mended.clone()
     }
@@ -74,8 +74,8 @@ impl Watch {
         self.seen().replaced.clone()
     }
 
-    /// Declares that `key` is missing although nobody has deleted it. Only then does its spare stand in for it:
-    /// releases that know no side files leave them behind.
+    /// Declares that `key` is missing although nobody has deleted it. Only then is its spare copy used instead: older
+    /// releases delete objects without their sidecars.
     pub fn note_lost(&self, key: &Key) {
         self.seen().lost.insert(key.clone());
     }

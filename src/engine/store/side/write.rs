@@ -1,4 +1,4 @@
-//! Writes and deletes side files along with their objects.
+//! Writes and deletes sidecars along with their objects.
 
 use bytes::Bytes;
 
@@ -11,7 +11,7 @@ use crate::store::side::file;
 use crate::store::side::layout::Layout;
 
 impl Client {
-    /// The layout that the setting gives to an object of this size, if it gives it a side file.
+    /// The sidecar layout for an object of this size; `None` if the parity setting gives it no sidecar.
     pub fn layout(&self, side: Side, object_bytes: u64) -> Option<Layout> {
         Layout::choose(side, self.share?, object_bytes)
     }
@@ -21,14 +21,14 @@ impl Client {
         self.layout(side::side_for(key)?, object_bytes)
     }
 
-    /// Gives its side file to the stored object `key`, which has these contents.
+    /// Writes the sidecar for the stored object `key`, whose contents are `object`.
     pub fn add_side(&self, key: &Key, object: &[u8]) {
         if let Some(layout) = self.layout_of(key, object.len() as u64) {
             self.excuse(self.store_side(key, file::encode(layout, object)));
         }
     }
 
-    /// Stores `body` as the side file of the object `key`, in place of any other.
+    /// Stores `body` as the sidecar of the object `key`, replacing any existing one.
     pub fn store_side(&self, key: &Key, body: Bytes) -> Result<(), StoreError> {
         let Some(side) = side::key_of(key) else { return Ok(()) };
         match self.create_alone(&side, body.clone()) {
@@ -46,7 +46,7 @@ impl Client {
         self.delete(&side).and_then(|()| self.create_alone(&side, body))
     }
 
-    /// Turns the failure to store a side file into a warning.
+    /// Turns the failure to store a sidecar into a warning.
     pub(in crate::store) fn excuse(&self, stored: Result<(), StoreError>) {
         match stored {
             Ok(()) | Err(StoreError::Interrupted { .. }) => {}
@@ -54,8 +54,8 @@ impl Client {
         }
     }
 
-    /// The side files that this client gives to `objects`. In a versioned bucket, deleting others would only
-    /// leave markers; `prune` finds those that exist.
+    /// The keys of the sidecars that this client would write for `objects`. In a versioned bucket, deleting others
+    /// would only leave markers; `prune` finds those that exist.
     pub fn sides_of(&self, objects: &[Key]) -> Vec<Key> {
         objects.iter().filter(|key| self.layout_of(key, 1).is_some()).filter_map(side::key_of).collect()
     }

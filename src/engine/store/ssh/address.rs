@@ -126,7 +126,7 @@ impl SshAddress {
         format!("{user}{open}{}{close}{port}", self.host)
     }
 
-    /// The one spelling of this place, without options.
+    /// The canonical form of the address, without options.
     pub fn location(&self) -> String {
         let scheme = match self.protocol {
             Protocol::Sftp => "sftp",

@@ -1,4 +1,4 @@
-//! Puts AES-GCM before ssh's usual first choice, ChaCha20, where the processor does AES itself.
+//! Puts AES-GCM before ssh's usual first choice, ChaCha20, if the CPU has AES instructions.
 //!
 //! Only the order changes: ssh is asked which ciphers the user's configuration allows.
 

@@ -12,8 +12,8 @@ use crate::sys::quote;
 
 pub const PROGRAM: &str = "ssh";
 
-/// Settings without which the channel would not be clean, or a dead line would go unnoticed. They take
-/// precedence over the user's, which are meant for terminals.
+/// Settings without which the channel would not be clean, or a dead connection would go unnoticed. They take precedence
+/// over the user's, which are meant for terminals.
 const SETTINGS: &[&str] = &[
     "RequestTTY=no",
     "RemoteCommand=none",
@@ -27,8 +27,8 @@ const SETTINGS: &[&str] = &[
     "ServerAliveCountMax=4",
 ];
 
-/// Settings for a login that asks nobody. It offers its connection to no others, because ssh fails if it cannot
-/// make the socket for that, and a scheduled run's home is read-only.
+/// Settings for a non-interactive login. It never becomes a control master, because ssh fails if it cannot create the
+/// control socket, and a scheduled run's home is read-only.
 const UNATTENDED: &[&str] = &["BatchMode=yes", "ControlMaster=no"];
 const KEY_MAX_BYTES: u64 = 1 << 16;
 
@@ -61,8 +61,8 @@ pub fn login_options(address: &SshAddress, tuning: &SshTuning) -> Vec<OsString> 
     if let Some(identity) = &address.identity {
         set(format!("IdentityFile={}", quoted(identity)));
         set("IdentitiesOnly=yes".into());
-        // A shared connection has logged in with any key, and ssh offers an agent's keys first. A machine that was
-        // recovered lacks the file, and logs in as it can.
+        // A multiplexed connection may have used any key, and ssh offers an agent's keys first. A machine that was
+        // recovered lacks the file, and uses whichever key it has.
         if let Some(Ok(key)) = identity.is_file().then(|| read_bounded(identity, KEY_MAX_BYTES)) {
             set("ControlPath=none".into());
             if needs_no_agent(&Zeroizing::new(key)) {

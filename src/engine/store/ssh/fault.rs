@@ -1,6 +1,6 @@
-//! Why an operation over SSH failed, before it is given a store and an object to name.
+//! Why an operation over SSH failed, without the store and object that it concerns.
 //!
-//! `lifeboat serve` sends these to its client, which takes their texts for a stranger's.
+//! `lifeboat serve` sends these to its client, which treats their text as untrusted.
 
 use std::io;
 
@@ -53,18 +53,18 @@ pub enum Fault {
     /// The server breaks its protocol. SSH delivers bytes unchanged, so asking again would not help.
     #[serde(skip)]
     Garbled,
-    /// ssh could not log in, and would fare no better at once.
+    /// ssh could not log in, and an immediate retry would not help.
     #[serde(skip)]
     Login {
         why: String,
     },
-    /// There is no connection, for a reason that may pass.
+    /// There is no connection, for a reason that may be transient.
     #[serde(skip)]
     Unreachable {
         cause: io::ErrorKind,
         why: String,
     },
-    /// The connection ended or carries nonsense, after `received` of a read's `announced_bytes`.
+    /// The connection ended or sent invalid data, after `received` of a read's `announced_bytes`.
     #[serde(skip)]
     Lost {
         why: String,
@@ -74,7 +74,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    /// A listing has met the link `key`. Clients of every release show this text.
+    /// A listing found a symlink at `key`. Clients of every release show this text.
     pub fn link(key: &str) -> Self {
         Fault::Failed { why: format!("{key}: {LINK}"), is_transient: false }
     }

@@ -22,15 +22,15 @@ pub struct SshTuning {
     pub may_prompt: bool,
     /// Whether to log in anew even if ssh has a shared connection.
     pub shares_nothing: bool,
-    /// The directory of the logins that kits have brought: see [`command::saved_login`].
+    /// The directory of the SSH logins that were restored from kits: see [`command::saved_login`].
     pub logins: Option<PathBuf>,
 }
 
-/// What a server has said about itself.
+/// What a server has reported about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServerFacts {
-    /// It cannot be told to write to its disk, so a loss of power may take what it has acknowledged.
+    /// The server has no fsync, so a power failure may lose acknowledged writes.
     pub lacks_sync: bool,
-    /// The roles whose rights it holds this login to; `None` if it allows everything.
+    /// The roles that this login is restricted to; `None` if it is unrestricted.
     pub roles: Option<Vec<Role>>,
 }

@@ -26,25 +26,25 @@ use crate::store::ssh::cipher;
 use crate::store::ssh::fault::Fault;
 use crate::store::ssh::process::Process;
 
-/// What an operation weighs beside its bytes.
+/// The fixed cost of an operation, in bytes of load.
 const OPERATION_BYTES: u64 = 16 << 10;
-/// The load at which another connection pays.
+/// The load at which another connection is worth opening.
 const OPENING_BYTES: u64 = 4 << 20;
 /// A transfer of this size takes longer than a login, and would hold up whatever came after it.
 const BULK_BYTES: u64 = 16 << 20;
 /// A server that has answered within this time is near: one channel to it carries 400 MB a second.
 const NEAR_MICROS: u64 = 5000;
-/// A near server gets another connection for each such time since the first large transfer.
+/// After the first large transfer, a near server gets one more connection per this many seconds.
 const NEAR_STEP_SECONDS: u64 = 3;
-/// How long a login may take if nobody is asked anything.
+/// Timeout for a non-interactive login.
 const LOGIN_LIMIT: Duration = Duration::from_secs(45);
-/// How long the pool does without a connection that could not be opened.
+/// How long to wait before retrying a connection that failed to open.
 const BARRED_FOR: Duration = Duration::from_secs(60);
-/// An operation that is given up after this long has timed out, and its connection is taken for stuck.
+/// An operation that is cancelled after this long counts as timed out, and its connection as stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(5);
-/// Operations that are given up may leave a file open on the server, until the connection ends.
+/// Maximum cancelled operations per connection: each may leave a file open on the server until it closes.
 const ABANDONED_MAX: u32 = 16;
-/// How long an operation gets to use what had arrived when ssh ended.
+/// How long an operation may process buffered data after ssh has exited.
 const AFTER_THE_END: Duration = Duration::from_secs(2);
 
 /// A protocol spoken over one connection.
@@ -212,7 +212,7 @@ impl<S: Session> Pool<S> {
         self.busy_since.get().map_or(0, |since| since.elapsed().as_secs() / NEAR_STEP_SECONDS)
     }
 
-    /// Chooses a slot. Bulk keeps off the last one, so that small requests need not wait behind it.
+    /// Chooses a slot. Bulk transfers avoid the last one, so that small requests need not wait behind it.
     fn book(self: &Arc<Self>, bytes: u64) -> Booking<'_, S> {
         let mut slots = self.slots();
         let (is_bulk, last) = (bytes >= BULK_BYTES, self.last_worth_opening(bytes));

@@ -1,4 +1,4 @@
-//! One running `ssh`: its pipes, its end, and its last words.
+//! One running `ssh`: its pipes, its exit status, and the tail of its standard error.
 
 use std::ffi::OsString;
 use std::io;
@@ -30,7 +30,7 @@ const PIPE_BYTES: usize = 512 << 10;
 /// The status with which ssh reports its own failures; any other is the remote command's.
 const OWN_FAILURE: i32 = 255;
 
-/// What ssh prints for failures that no repetition cures. It has one status for all, and is not translated.
+/// What ssh prints for permanent failures. All share one exit status, and the messages are not localised.
 const LOGIN_FAILURES: &[&str] = &[
     "Permission denied",
     "Host key verification failed",
@@ -72,7 +72,7 @@ impl Process {
         if !may_prompt {
             // BatchMode does not reach the ssh of a jump host, but these do: its questions get no answer.
             ssh.env("SSH_ASKPASS_REQUIRE", "force").env("SSH_ASKPASS", "false");
-            // Ctrl-C must leave the connection to the run, which needs it to end in good order.
+            // Ctrl-C must leave the connection to the run, which needs it to shut down cleanly.
             ssh.process_group(0);
         }
         let mut child = ssh.spawn().map_err(|error| match error.kind() {
@@ -133,7 +133,7 @@ impl Process {
         }
     }
 
-    /// Why no session came about; `seen` is what the protocol noticed.
+    /// Why the session could not be established; `seen` is what the protocol noticed.
     pub async fn explain_refusal(&self, seen: &str, address: &SshAddress, tuning: &SshTuning) -> Fault {
         let (status, words) = self.last_words().await;
         let says = |phrases: &[&str]| phrases.iter().any(|phrase| words.contains(phrase));

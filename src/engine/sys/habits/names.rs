@@ -1,8 +1,8 @@
-//! Names that a directory takes for other names.
+//! Detects names that a file system treats as equal.
 //!
-//! Sticks and Windows shares ignore case, Mac disks also how an accent is encoded, and ext4 may ignore case
-//! in single directories. Each has tables of its own, so nothing is predicted: a name is an alias if the
-//! directory finds it but does not list it.
+//! USB drives and Windows shares ignore case, Mac disks also Unicode normalisation, and ext4 may ignore case in single
+//! directories. Each has its own folding tables, so nothing is predicted: a name is an alias if the directory finds it
+//! but does not list it.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher as _, RandomState};
@@ -17,7 +17,7 @@ pub struct Alias {
     pub listed: Option<Vec<u8>>,
 }
 
-/// The aliases among the `asked` names. `listed` is everything in `dir`, sorted.
+/// The aliases among the requested names. `listed` is everything in `dir`, sorted.
 pub fn aliases<'a>(dir: &DirHandle, listed: &[Name], asked: impl Iterator<Item = &'a [u8]>) -> Vec<Alias> {
     let is_listed = |name: &[u8]| listed.binary_search_by(|one| one.name.as_slice().cmp(name)).is_ok();
     let unlisted = asked.filter(|name| !listed.is_empty() && !is_listed(name));
@@ -28,12 +28,12 @@ pub fn aliases<'a>(dir: &DirHandle, listed: &[Name], asked: impl Iterator<Item =
     }
     let (mut by_letters, mut by_inode) = (HashMap::new(), HashMap::new());
     for one in listed {
-        // What fits two entries identifies neither.
+        // A key that matches two entries identifies neither.
         by_letters.entry(without_case(&one.name)).and_modify(|known| *known = None).or_insert(Some(one));
         by_inode.entry(one.ino).and_modify(|known| *known = None).or_insert(Some(one));
     }
     let identify = |(asked, ino): (&[u8], u64)| {
-        // The letters come first, because FUSE may give each spelling an inode number of its own.
+        // The case-folded name is tried first, because FUSE may give each spelling an inode number of its own.
         let one = by_letters.get(&without_case(asked)).copied().flatten();
         let one = one.or_else(|| by_inode.get(&ino).copied().flatten());
         Alias { asked: asked.to_vec(), listed: one.map(|one| one.name.clone()) }
@@ -43,7 +43,7 @@ pub fn aliases<'a>(dir: &DirHandle, listed: &[Name], asked: impl Iterator<Item =
 
 /// Whether any two of `names` differ in their case alone.
 pub fn have_twins<'a>(mut names: impl Iterator<Item = &'a [u8]>) -> bool {
-    // Hashes take a fifth of the memory. Two that are equal by chance only make the caller look closer.
+    // Hashes take a fifth of the memory. A hash collision only costs the caller an extra check.
     let (mut met, hasher) = (HashSet::new(), RandomState::new());
     names.any(|name| !met.insert(hasher.hash_one(without_case(name))))
 }

@@ -1,7 +1,8 @@
-//! The steps in which a file system keeps times, and what its times therefore prove.
+//! Timestamp granularity, and what a file's timestamps prove given that granularity.
 //!
-//! No call tells the step, and behind FUSE or a share it may be any. So each time speaks for itself: one
-//! without a fraction may have been rounded to two seconds, one with two digits to a hundredth, and so on.
+//! No system call reports the granularity, and on FUSE or a network share it can be anything. So it is inferred from
+//! each timestamp: one without a fraction may have been rounded to two seconds, one with two digits to a hundredth, and
+//! so on.
 
 use std::thread;
 use std::time::Duration;
@@ -11,19 +12,19 @@ use rustix::time::{ClockId, clock_gettime};
 use crate::base::time::Timestamp;
 use crate::sys::stat::Stat;
 
-/// The coarsest step: two seconds, on FAT.
+/// The coarsest granularity: two seconds, on FAT.
 pub const STEP_MAX_SECONDS: u64 = 2;
 const SECOND_NANOS: i128 = 1_000_000_000;
 /// How far the clock that stamps files may lag behind the real one, with a margin.
 const LAG_MAX_NANOS: i128 = 50_000_000;
-/// The start of the year 2000. No file has been lying unchanged on a Linux disk for longer.
+/// The start of the year 2000. No real change time on a Linux disk is older.
 const REAL_MIN_SECONDS: i64 = 946_684_800;
 
 fn nanos(time: Timestamp) -> i128 {
     i128::from(time.seconds) * SECOND_NANOS + i128::from(time.nanos)
 }
 
-/// The largest step that `stored` may have been rounded to.
+/// The coarsest granularity that `stored` may have been rounded to.
 fn step_nanos(stored: Timestamp) -> i128 {
     if stored.nanos == 0 {
         return i128::from(STEP_MAX_SECONDS) * SECOND_NANOS;
@@ -32,7 +33,7 @@ fn step_nanos(stored: Timestamp) -> i128 {
     10i128.pow(digits as u32)
 }
 
-/// Whether a file system may have made `stored` of `wanted`.
+/// Whether `stored` may be `wanted`, rounded by the file system.
 pub fn may_be_rounded(stored: Timestamp, wanted: Timestamp) -> bool {
     (nanos(stored) - nanos(wanted)).abs() < step_nanos(stored)
 }
@@ -42,8 +43,8 @@ pub fn is_settled(now: Timestamp, stat: &Stat) -> bool {
     nanos(now) - nanos(stat.ctime) > step_nanos(stat.ctime) + LAG_MAX_NANOS
 }
 
-/// Whether the times say nothing about the contents. A file system without change times repeats the
-/// modification time, and builds set that to one early date in every version (npm, Nix, images).
+/// Whether the times say nothing about the contents. A file system without ctime reports the mtime instead, and
+/// reproducible builds (npm, Nix, images) set the mtime to the same early date in every version.
 pub fn are_fixed(stat: &Stat) -> bool {
     stat.ctime == stat.mtime && stat.ctime.seconds < REAL_MIN_SECONDS
 }

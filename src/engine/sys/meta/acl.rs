@@ -41,8 +41,8 @@ pub fn text(acl: &[u8]) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 
-/// The ACL whose text form is `text`, with entries on lines or between commas. An entry may end with a numeric
-/// id, as star writes it. `None` if it is malformed, or has only the name of somebody whom `owners` lacks.
+/// The ACL whose text form is `text`, with entries on lines or between commas. An entry may end with a numeric id, as
+/// star writes it. `None` if it is malformed, or if an entry has no id and `owners` does not know its name.
 pub fn parse(text: &str, owners: &Owners) -> Option<Vec<u8>> {
     let bare = text.lines().flat_map(|line| line.split('#').next().unwrap_or_default().split(','));
     let mut found: Vec<(u16, u32, u16)> = Vec::new();
@@ -70,7 +70,7 @@ pub fn parse(text: &str, owners: &Owners) -> Option<Vec<u8>> {
     Some(acl)
 }
 
-/// The permission bits of the mask; an ACL without one names nobody.
+/// The permission bits of the mask; an ACL without one has no named users or groups.
 pub fn mask(acl: &[u8]) -> Option<u32> {
     entries(acl).iter().find(|entry| tag(entry) == MASK).map(|entry| u32::from(entry[2] & 7))
 }

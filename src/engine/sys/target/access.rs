@@ -59,7 +59,7 @@ impl TargetDir {
 
     /// Opens the regular file `name` that this process has restored, even if its mode forbids its owner to read it.
     pub fn open_own_file(&self, name: &[u8]) -> SysResult<File> {
-        // Another thread would take the lent right for a part of the mode.
+        // Otherwise another thread could mistake the temporary read permission for part of the mode.
         static TURN: Mutex<()> = Mutex::new(());
         let refusal = match self.handle().open_regular_child(name) {
             Err(error) if error.io_kind() == io::ErrorKind::PermissionDenied => error,

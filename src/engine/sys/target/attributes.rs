@@ -97,8 +97,8 @@ impl TargetDir {
         }
     }
 
-    /// `wanted` as this file system takes it. Programs built on libfuse 2 silently ignore a modification time
-    /// that comes without an access time.
+    /// Adapts `wanted` to this file system. Programs built on libfuse 2 silently ignore a modification time that comes
+    /// without an access time.
     fn adapted<'a>(&self, wanted: &Attributes<'a>) -> Attributes<'a> {
         let needs_both = wanted.mtime.is_some() && !self.handle().habits().keeps_metadata();
         Attributes { atime: wanted.atime.or_else(|| needs_both.then(|| Moment::now().0)), ..*wanted }
@@ -282,7 +282,7 @@ impl TargetDir {
             }
             let (uid, gid) = process::own_ids();
             let is_ours = process::is_root() || stat.uid == uid;
-            // Without permissions, the restored file would be just as open.
+            // On a file system without permissions, the restored file would be just as accessible.
             let where_possible = |result: Result<(), Errno>| match result.map_err(io::Error::from) {
                 Err(error) if is_ours && Habits::of(file).lacks_permissions(&error) => Ok(()),
                 result => result,

@@ -21,9 +21,9 @@ pub fn preallocate(file: &File, offset: u64, length_bytes: u64) -> io::Result<()
     }
 }
 
-/// Like [`preallocate`], for a new file. In memory, allocating is as slow as writing and nothing can be
-/// contiguous, so there it is enough that the space is free now. btrfs does not compress what was reserved, so
-/// files would no longer fit where they did.
+/// Like [`preallocate`], for a new file. On tmpfs, allocating is as slow as writing and contiguity is meaningless, so
+/// it is enough that the space is free now. Skipped on btrfs, which does not compress preallocated extents, so files
+/// that fitted before might no longer fit.
 pub fn expect_room(file: &File, size_bytes: u64) -> io::Result<()> {
     let is_free = |found: StatVfs| found.f_bavail.saturating_mul(found.f_frsize) >= size_bytes;
     if is_on_btrfs(file) || is_in_memory(file) && rustix::fs::fstatvfs(file).is_ok_and(is_free) {

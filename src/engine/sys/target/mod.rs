@@ -149,8 +149,8 @@ impl TargetDir {
         })
     }
 
-    /// Creates a private file without a name, which vanishes with its last handle unless it gets one. `None` if
-    /// the file system is not known to keep such files as it keeps others.
+    /// Creates a private unnamed file (`O_TMPFILE`), which is deleted with its last handle unless it is linked. `None`
+    /// if the file system is not known to support such files fully.
     pub fn create_nameless(&self) -> Option<File> {
         let flags = OFlags::RDWR | OFlags::TMPFILE | OFlags::CLOEXEC;
         let create = || rustix::fs::openat(self, c".", flags, Mode::from_raw_mode(0o600)).ok();

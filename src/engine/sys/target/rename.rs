@@ -1,8 +1,8 @@
-//! Renames beneath the target, also where the file system lacks the usual means.
+//! Renames beneath the target, with fallbacks for file systems that lack the usual system calls.
 //!
-//! A rename that must not replace anything uses the first of these that the file system has: the flag for it,
-//! a hard link, or a directory as a lock around a look and a plain rename. The lock only holds off other
-//! Lifeboat processes that rename out of the same directory, and only those that see it at once.
+//! A rename that must not replace anything uses the first of these that the file system supports: `RENAME_NOREPLACE`, a
+//! hard link, or a lock directory around an existence check and a plain rename. The lock only excludes other Lifeboat
+//! processes that rename out of the same directory, and only if they see it immediately.
 
 use std::io;
 use std::os::fd::{AsFd as _, BorrowedFd};
@@ -21,14 +21,15 @@ use crate::sys::target::TargetDir;
 
 /// The pause between attempts to take a lock.
 const PAUSE: Duration = Duration::from_millis(20);
-/// Attempts after which the holder of a lock counts as dead: half a minute, for work of two calls.
+/// Attempts after which the holder of a lock counts as dead: half a minute, although it is only held for two system
+/// calls.
 const ATTEMPTS: u32 = 1500;
 
-/// What kept a rename from replacing anything.
+/// The mechanism that kept a rename from replacing an existing entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exclusion {
     ByFileSystem,
-    /// A lock, which a mount may show to other machines too late.
+    /// A lock, which other machines may see too late on a network mount.
     ByLock,
 }
 
@@ -45,7 +46,7 @@ impl TargetDir {
         })
     }
 
-    /// Renames without replacing, and says how sure that was.
+    /// Renames without replacing, and returns the mechanism that ensured it.
     pub fn rename_new(&self, name: &[u8], to_dir: &TargetDir, to_name: &[u8]) -> SysResult<Exclusion> {
         self.with_name("rename", name, |dir| {
             check_name(to_name)?;
@@ -56,9 +57,9 @@ impl TargetDir {
         })
     }
 
-    /// Gives the entry `name` the spelling `alias`, which the file system takes for the same name.
+    /// Renames `name` to `alias`, which the file system treats as the same name.
     pub fn respell(&self, name: &[u8], alias: &[u8]) -> SysResult<()> {
-        // In one step, the file system would see nothing to do.
+        // A direct rename would be a no-op.
         let between = format!(".lifeboat-renamed-{}", short_hash(name)).into_bytes();
         self.rename(name, self, &between, false)?;
         self.rename(&between, self, alias, true).inspect_err(|_| {
@@ -120,7 +121,7 @@ fn rename_under_lock(
         }
         Err(error) => Err(error),
     };
-    // A lock that stays only delays the next writer of this name.
+    // A leftover lock only delays the next writer of this name.
     let _ = rustix::fs::unlinkat(dir, &lock, AtFlags::REMOVEDIR);
     renamed
 }

@@ -50,8 +50,8 @@ impl TargetDir {
         result.and_then(|()| self.sync())
     }
 
-    /// Replaces `name` with the complete file `draft`, which is open as `contents`. If `name` is a mount
-    /// point, returns the overwritten file, which has yet to get the `wanted` metadata.
+    /// Replaces `name` with the complete temporary file, which is open as `contents`. If `name` is a mount point,
+    /// returns the overwritten file, which has yet to get the `wanted` metadata.
     pub fn put_in_place(
         &self,
         draft: &[u8],

@@ -57,7 +57,7 @@ impl Sharing {
         Ok(dir)
     }
 
-    /// Shares a new file or directory in `parent`. If that fails, it is still of use to us, so the work goes on.
+    /// Shares a new file or directory in `parent`. A failure is only a warning, because we can still use the entry.
     pub fn adopt(&self, made: impl AsFd, parent: &TargetDir) {
         if self.owner.is_some() || self.root_mode & GROUP_WRITES != 0 {
             let failed = |error| parent.handle().error("share an entry of", b"", error);
@@ -65,10 +65,10 @@ impl Sharing {
         }
     }
 
-    /// Shares our own directories that are closed to the group: `name`, and those up to `depth` levels below it.
-    /// Files are left alone, because another user could have moved one of ours here.
+    /// Shares our own directories that the group cannot access: `name`, and those up to `depth` levels below it. Files
+    /// are left alone, because another user could have moved one of ours here.
     pub fn mend(&self, parent: &TargetDir, name: &[u8], depth: u32) {
-        // Whoever needs a directory that cannot be read reports that.
+        // An unreadable directory is reported by the operation that needs it.
         let Ok((stat, dir)) = parent.open_dir(name).and_then(|dir| Ok((dir.handle().stat()?, dir))) else {
             return;
         };
@@ -87,11 +87,12 @@ impl Sharing {
     fn share(&self, made: BorrowedFd<'_>) -> io::Result<()> {
         let stat = Stat::of_fd(made)?;
         let opened = self.open_to_group(made, &stat);
-        // A file system that has chosen another owner than root, as shares and sticks do, allows no change.
+        // A file system that assigns an owner other than root, as network shares and USB drives do, does not allow
+        // changing it.
         if let Some((user, group)) = self.owner.filter(|_| stat.uid == 0) {
             rustix::fs::fchown(made, Some(Uid::from_raw(user)), Some(Gid::from_raw(group)))?;
         }
-        // Those also show every directory as group-writable.
+        // Such file systems also show every directory as group-writable.
         if self.is_for_group() { opened } else { Ok(()) }
     }
 
@@ -105,8 +106,8 @@ impl Sharing {
     }
 }
 
-/// Makes a directory for the group, whatever the umask; false if that fails. Threads share their umask, so this
-/// takes one that has its own.
+/// Makes a directory for the group, whatever the umask; false if that fails. Threads share their umask, so this runs on
+/// a thread that has unshared it.
 fn make_unmasked(parent: &TargetDir, name: &[u8]) -> bool {
     let make = || {
         // SAFETY: this only detaches the umask and directories of a thread that ends here, and no descriptors.

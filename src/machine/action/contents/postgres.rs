@@ -1,8 +1,8 @@
 //! Reads PostgreSQL's data as `pg_restore --data-only` prints it, in whichever encoding.
 //!
-//! What a load may change without changing the data is taken out before a row is hashed. Columns are sorted
-//! by name, because inherited ones may come back in another order. A time with a zone becomes its instant,
-//! because a dump has the zone of its server, and the next server may have another.
+//! Rows are normalised before they are hashed. Columns are sorted by name, because inherited ones may come back in
+//! another order. Timestamps with a time zone are converted to UTC, because a dump uses its server's zone, and the
+//! target server may use another.
 
 use std::io::{self, BufRead};
 
@@ -89,7 +89,8 @@ pub fn complete(text: &mut dyn BufRead, statement: &mut Vec<u8>) -> io::Result<(
     Ok(())
 }
 
-/// What stands between the quotes that `text` begins with, where a doubled quote is one, and the rest.
+/// Splits a leading quoted string off `text`, and returns its contents and the rest. A doubled quote is an escaped
+/// quote.
 fn unquoted(text: &[u8], quote: u8) -> (Vec<u8>, &[u8]) {
     let (mut inner, mut rest) = (Vec::new(), text);
     while let Some(part) = rest.strip_prefix(&[quote]) {
@@ -172,7 +173,7 @@ fn add_rows(text: &mut dyn BufRead, order: &[usize], sum: &mut Sum) -> io::Resul
     }
 }
 
-/// Appends `field`, with instants in place of times that have a zone, also within arrays and ranges.
+/// Appends `field`, with zoned timestamps converted to UTC, also within arrays and ranges.
 fn push_field(field: &[u8], row: &mut Vec<u8>) {
     let (mut copied, mut from) = (0, 0);
     while let Some(colon) = memchr(b':', &field[from..]).map(|at| from + at) {
@@ -189,7 +190,7 @@ fn push_field(field: &[u8], row: &mut Vec<u8>) {
     row.extend_from_slice(&field[copied..]);
 }
 
-/// A time such as `2024-03-01 14:07:00.25+05:30`, and where it stands in a text.
+/// A time such as `2024-03-01 14:07:00.25+05:30`, and its position in a text.
 struct ZonedTime<'t> {
     start: usize,
     end: usize,

@@ -16,7 +16,7 @@ pub struct Facts {
     pub blkid: BTreeMap<String, BTreeMap<String, String>>,
     pub by_id: BTreeMap<String, Vec<String>>,
     pub by_path: BTreeMap<String, Vec<String>>,
-    /// The last part of where a name below `/dev` leads, such as `dm-0`.
+    /// The file name of the target of each symlink below `/dev`, such as `dm-0`.
     pub links: BTreeMap<String, String>,
     pub serials: BTreeMap<String, String>,
     pub wwns: BTreeMap<String, String>,
@@ -68,7 +68,7 @@ impl Facts {
         matches!(block.kind.as_str(), "disk" | "loop" | "mpath" | "dmraid") || is_raid(block)
     }
 
-    /// Follows every name that is used for a device: LVM, mdadm and fstab may take any link that udev has made.
+    /// Resolves every name that is used for a device: LVM, mdadm and fstab may use any of udev's symlinks.
     pub fn follow(&mut self, read_link: impl Fn(&str) -> Option<String>) {
         let members = self.raids.values().flat_map(|raid| &raid.members).map(|one| &one.device);
         let nodes = members

@@ -57,10 +57,10 @@ const REMOTE: [&str; 16] = [
 const VIEWS: [&str; 7] =
     ["ecryptfs", "fuse.bindfs", "fuse.cryfs", "fuse.encfs", "fuse.gocryptfs", "fuse.mergerfs", "overlay"];
 
-/// Who keeps the files of a mount.
+/// Where the files of a mount are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keeping {
-    /// This file system, on this machine. So is every type that is not known to be otherwise.
+    /// In this file system, on this machine. The default for unknown types.
     Own,
     View,
     Remote,
@@ -83,7 +83,7 @@ impl Mount {
     /// Whether this mount has all the files of `other`, as when that is a bind mount or a subvolume.
     pub fn shows(&self, other: &Self) -> bool {
         let is_same = match (&self.device, &other.device) {
-            // A pool's dataset has its name as its source, but other types may have the same word for all.
+            // A ZFS dataset's source is unique, but other types may use the same source for all their mounts.
             (None, None) => {
                 self.target == other.target
                     || self.source == other.source
@@ -94,7 +94,8 @@ impl Mount {
         is_same && Path::new(&other.fs_root).starts_with(&self.fs_root)
     }
 
-    /// False for a mount that comes and goes with a program. A whole disk may be mounted in the places of those too.
+    /// False for a transient mount that a program manages. A whole disk below `/run/media` or `/var/lib` is still
+    /// recorded.
     pub fn is_recorded(&self) -> bool {
         let is_disk = self.fs_root == "/"
             && self.source.starts_with("/dev/")
@@ -103,7 +104,7 @@ impl Mount {
             || is_disk && ["/run/media/", "/var/lib/"].iter().any(|below| self.target.starts_with(below))
     }
 
-    /// False for the places where mounts come and go with programs.
+    /// False for the directories in which programs create transient mounts.
     pub fn is_recorded_at(target: &str) -> bool {
         let passing =
             ["/run/", "/var/lib/docker/", "/var/lib/containers/", "/snap/", "/proc/", "/sys/", "/dev/"];

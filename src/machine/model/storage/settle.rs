@@ -1,4 +1,5 @@
-//! Corrects where the kernel's view of LVM misleads. Earlier releases have stored that view, so this is done on reading too.
+//! Normalises the kernel's view of LVM devices. Earlier releases stored that view unchanged, so this also runs when a
+//! state is read.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +7,8 @@ use serde::{Deserialize as _, Deserializer};
 
 use crate::model::storage::{Device, Storage};
 
-/// Moves each device behind its parents; `links` gives its name and theirs. Those in a cycle, which no kernel reports, come last.
+/// Sorts devices topologically, parents first; `links` returns the names of a device and its parents. Those in a cycle,
+/// which no kernel reports, come last.
 pub fn parents_first<T>(mut left: Vec<T>, links: fn(&T) -> (&String, &Vec<String>)) -> Vec<T> {
     let mut ordered = Vec::with_capacity(left.len());
     loop {
@@ -21,7 +23,7 @@ pub fn parents_first<T>(mut left: Vec<T>, links: fn(&T) -> (&String, &Vec<String
 }
 
 pub fn settled(mut storage: Storage) -> Storage {
-    // The kernel may list a volume before those devices of its group on which it does not lie.
+    // The kernel may list a volume before physical volumes of its group that it does not use.
     let (mut later, mut backwards) = (BTreeSet::new(), storage.devices.iter().rev());
     if !backwards.all(|one| later.insert(&one.key) && !one.parents.iter().any(|key| later.contains(key))) {
         storage.devices = parents_first(storage.devices, |device| (&device.key, &device.parents));
@@ -39,7 +41,7 @@ pub fn read<'de, D: Deserializer<'de>>(from: D) -> Result<Storage, D::Error> {
     Storage::deserialize(from).map(settled)
 }
 
-/// The volume whose UUID the inner device `key` shows too.
+/// The volume that has the same UUID as the internal LVM device `key`.
 fn shown_by<'a>(devices: &'a [Device], key: &str) -> Option<&'a Device> {
     let uuid = devices.iter().find(|one| one.key == key && one.is_inside_lvm())?.uuid()?;
     devices

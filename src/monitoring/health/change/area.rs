@@ -16,11 +16,12 @@ impl Amount {
     }
 }
 
-/// What has become of the files of a source, or of a folder that matters by itself. Except in `encrypted`, replaceable ones are not counted.
+/// The changes in one area: a source, or a directory that is evaluated separately. Replaceable files are counted only
+/// in `encrypted`.
 #[derive(Clone, Debug, Default)]
 pub struct Area {
     pub path: Vec<u8>,
-    /// True if a link has taken the folder's place, so that backups no longer reach its files.
+    /// True if a symlink has replaced the directory, so that backups no longer reach its files.
     pub is_link: bool,
     /// Zero until `Comparison::count_before`.
     pub before: Amount,
@@ -28,7 +29,7 @@ pub struct Area {
     /// Emptied, zeroed or made unreadable in another way.
     pub overwritten: Amount,
     pub deleted: Amount,
-    /// How many of the deleted files were noise.
+    /// How many of the deleted files had high-entropy contents.
     pub deleted_noise: u64,
     pub added: Amount,
 }

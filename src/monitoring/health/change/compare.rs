@@ -1,7 +1,8 @@
 //! Finds which contents of the previous backup are gone, and what has taken their place.
 //!
-//! It compares two catalogues, so it needs neither the store nor a key that reads. Folders with the same tree are skipped.
-//! Contents are known by their chunk ids: a file that was renamed, moved or given another owner is not gone.
+//! It compares two files caches, so it needs neither the store nor a key with read access. Directories with the same
+//! tree are skipped. Contents are identified by their chunk ids: a file that was renamed, moved or given another owner
+//! is not gone.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -22,7 +23,7 @@ use crate::health::change::dumps;
 use crate::health::change::fate::{Fate, is_noise_by_nature};
 use crate::health::change::names::{Worth, is_archive, is_area, is_document};
 
-/// If so many different files get the same contents, that is no edit.
+/// If this many different files get identical contents, they count as overwritten rather than edited.
 const ALIKE_MIN: usize = 10;
 
 /// A file whose contents are no longer at its path.
@@ -46,9 +47,10 @@ struct Arrived {
 
 #[derive(Clone, Copy)]
 struct Place {
-    /// Its number in `Comparison::areas`.
+    /// Its index in `Comparison::areas`.
     area: u32,
-    /// The number of the nearest folder that both backups have. An intruder may rename files and folders.
+    /// The number of the nearest ancestor directory that exists in both backups, since an attacker may rename files and
+    /// directories.
     neighbourhood: u32,
     worth: Worth,
 }
@@ -58,19 +60,19 @@ pub struct Comparison<'a> {
     sources: BTreeSet<Vec<u8>>,
     /// Disks and sources that the backup itself reports.
     missing: BTreeSet<Vec<u8>>,
-    /// Numbered as they are met.
+    /// Area indexes by path, in order of discovery.
     areas: HashMap<Vec<u8>, u32>,
-    /// Folders that have become links.
+    /// Directories that have become symlinks.
     links: HashSet<Vec<u8>>,
     departed: Vec<Departed>,
     arrived: Vec<Arrived>,
     /// Contents that the new backup is known to have.
     present: HashSet<u64>,
-    /// By area.
+    /// The files in the previous backup, by area.
     before: HashMap<u32, Amount>,
     /// The folder of one file that was encrypted or overwritten.
     pub example: Option<Vec<u8>>,
-    /// The size of the files that are new, or have changed and are of a kind whose ends say what has happened.
+    /// The size of the files that are new, or whose change can be classified from their first and last bytes.
     pub understood_bytes: u64,
     /// Says which dump or database file has lost most of its contents.
     pub shrunk: Option<String>,
@@ -108,7 +110,8 @@ impl<'a> Comparison<'a> {
         (b"/".to_vec(), Place { area: 0, neighbourhood: 0, worth: Worth::Own })
     }
 
-    /// The folder `name` in `parent`. What lies above a source says nothing about its worth.
+    /// The path and context of the directory `name` in `parent`. A source does not inherit its importance from its
+    /// ancestors.
     fn enter(&mut self, parent: &[u8], name: &[u8], above: Place) -> (Vec<u8>, Place) {
         let path = join(parent, name);
         let worth = above.worth.of_folder(name);
@@ -132,7 +135,7 @@ impl<'a> Comparison<'a> {
         let catalogue: &Catalogue = self.catalogues.0;
         let (old, stored) = (catalogue.directory(path), self.catalogues.1.read(path));
         let new = stored.as_deref().and_then(DirRecord::decode);
-        // Without the top, the new catalogue could not be written.
+        // A missing root means that the new files cache could not be written.
         if self.missing.contains(path) || path == b"/" && new.is_none() {
             return;
         }
@@ -188,7 +191,7 @@ impl<'a> Comparison<'a> {
         deleted.values().for_each(|was| self.depart(path, was, None, place));
     }
 
-    /// Notes that the file `was` is deleted, or has become `is` under the same name or with a suffix.
+    /// Records that the file `was` has been deleted, or replaced by `is` under the same name or with a suffix.
     fn depart(&mut self, folder: &[u8], was: &EntryRecord<'_>, is: Option<&EntryRecord<'_>>, place: Place) {
         let successor = is.and_then(|is| Some((is, contents_of(is)?)));
         let Some((contents, time)) = contents_of(was) else { return };
@@ -221,7 +224,7 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Counts the files of the previous backup. It takes a pass over its catalogue.
+    /// Counts the files of the previous backup. This takes a full pass over its files cache.
     pub fn count_before(&mut self) {
         let (catalogue, mut folders): (&Catalogue, _) = (self.catalogues.0, vec![Self::top()]);
         while let Some((path, place)) = folders.pop() {
@@ -235,7 +238,7 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Looks for the deleted contents among the files that have not changed. It decodes the whole catalogue.
+    /// Looks for the deleted contents among the files that have not changed. This decodes the whole files cache.
     pub fn find_duplicates(&mut self) {
         let deleted = self.departed.iter().filter(|one| one.fate == Fate::Deleted);
         let (sought, mut folders): (HashSet<u64>, _) =
@@ -251,7 +254,7 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Each includes those that lie in it, and comes before them. The first is the whole backup.
+    /// All areas. Each includes the counts of the areas nested in it, and precedes them. The first is the whole backup.
     pub fn areas(&self) -> Vec<Area> {
         let apart = self.areas_apart();
         let mut areas = apart.clone();
@@ -274,7 +277,7 @@ impl<'a> Comparison<'a> {
         }
         let known: HashSet<u64> = self.departed.iter().map(|one| one.contents).collect();
         let gone = || self.departed.iter().filter(|one| !self.present.contains(&one.contents));
-        // By neighbourhood: how many more files are noise than before, and how many other files are new.
+        // By common ancestor: how many more files have high entropy than before, and how many other files are new.
         let mut news: HashMap<u32, (i64, i64)> = HashMap::new();
         for one in
             self.arrived.iter().filter(|one| !known.contains(&one.contents) && one.place.worth > Worth::Cache)

@@ -1,4 +1,5 @@
-//! Notices by its size that a database has lost most of its contents: in a job's dump, a script's dump, or its own file.
+//! Detects that a database has lost most of its contents, from the size of a job's dump, a script's dump, or the
+//! database file.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -11,14 +12,14 @@ use engine::text::format;
 
 use crate::health::change::names::{is_database, is_dump};
 
-/// A dump must have had this many bytes, or it was little more than its schema, and shrink by this factor.
+/// The minimum previous size in bytes, and the minimum shrink factor. A smaller dump holds little more than its schema.
 const DUMP: (u64, u64) = (64 << 10, 4);
-/// A database's file also shrinks when it is vacuumed.
+/// Higher than for dumps, because a database file also shrinks when it is vacuumed.
 const DATABASE: (u64, u64) = (1 << 20, 20);
 /// With fewer digits, a name has no date.
 const DATE_MIN_DIGITS: usize = 6;
 
-/// The size of each database's whole dump.
+/// The size of each database's complete dump.
 pub fn sizes(attachments: &[Attachment]) -> BTreeMap<String, u64> {
     // A base backup does not list its files.
     let is_dump = |one: &&Attachment| {

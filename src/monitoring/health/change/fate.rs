@@ -1,11 +1,11 @@
-//! Tells an edit of one file from its destruction, by its name, size and texture before and after.
+//! Distinguishes an edit of a file from its destruction, by its name, size and content class before and after.
 
 use engine::sources::catalogue::EntryRecord;
 use engine::sources::texture::Texture;
 
 use crate::health::change::names::{is_archive, is_ciphertext, is_document};
 
-/// It is no edit if a file shrinks to this fraction of its size.
+/// A file that shrinks by more than this factor counts as overwritten.
 const SHRUNK_TIMES: u64 = 1000;
 /// Ransomware adds no more than this to a file, for its key.
 const TRAILER_MAX_BYTES: u64 = 4096;
@@ -15,13 +15,13 @@ pub enum Fate {
     Deleted,
     Encrypted,
     Overwritten,
-    /// It has these other contents now.
+    /// Holds the hash of the new contents.
     Edited(u64),
 }
 
 impl Fate {
-    /// How `was` is destroyed, if it is, by the other contents of `is`, which has its name or that with a suffix.
-    /// With `is_hidden`, size and modification time are the same.
+    /// Classifies the replacement of `was` by `is`, which has the same name, possibly with a suffix; `None` for an
+    /// ordinary edit. The flag says that size and modification time are unchanged.
     pub fn of_replaced(was: &EntryRecord<'_>, is: &EntryRecord<'_>, is_hidden: bool) -> Option<Self> {
         let (is_renamed, bytes) = (is.name != was.name, was.key.size());
         let is_overwritten = match (was.key.texture, is.key.texture) {
@@ -31,7 +31,7 @@ impl Fate {
             (Texture::Readable, Texture::Binary) => true,
             // Databases empty their files.
             (old, Texture::Blank) => old != Texture::Binary || is_document(was.name),
-            // If the start of a picture is spared, only its new suffix and its size show the attack.
+            // If ransomware leaves the header of an image intact, only its new suffix and its size show the attack.
             _ if is_renamed => {
                 is_document(was.name)
                     && !is_document(is.name)

@@ -1,9 +1,9 @@
-//! What the names of folders and files say about the worth of their contents.
+//! Estimates the importance of files and directories from their names.
 
 /// Folders whose files are installed, built, downloaded or thrown away, so that deleting them loses nothing.
 const REPLACEABLE: &str = "usr boot lib64 snap nix flatpak apt dpkg log logs spool tmp temp trash downloads node_modules vendor \
     target build dist venv site-packages releases sessions overlay2 steamapps";
-/// Documents and media. They never begin with noise.
+/// Documents and media. They never begin with high-entropy data.
 const DOCUMENTS: &str = "txt md csv rtf pdf doc docx xls xlsx ppt pptx odt ods odp zip gz jpg jpeg png gif heic webp tif tiff raw \
     cr2 nef dng mp3 flac mp4 mov mkv avi";
 const CIPHERTEXTS: &str = "gpg pgp asc age enc aes kdbx c9r pem crt key br 7z";
@@ -12,15 +12,15 @@ const CIPHER_NAME_MIN_BYTES: usize = 22;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Worth {
-    /// Nothing that happens to it matters.
+    /// All changes are ignored.
     Cache,
-    /// Only its encryption matters, as the sign of an intruder.
+    /// Only its encryption matters, as a sign of an attack.
     Replaceable,
     Own,
 }
 
 impl Worth {
-    /// That of the folder `name` in a folder of this worth.
+    /// The importance of the subdirectory `name` of a directory with this importance.
     pub fn of_folder(self, name: &[u8]) -> Self {
         if name.windows(5).any(|part| part.eq_ignore_ascii_case(b"cache")) {
             Worth::Cache
@@ -36,7 +36,7 @@ impl Worth {
     }
 }
 
-/// Whether the folder `name` in `parent` matters by itself, however small a part of its source it is.
+/// Whether the directory `name` in `parent` is evaluated separately, however small a part of its source it is.
 pub fn is_area(parent: &[u8], name: &[u8]) -> bool {
     match parent {
         b"/" => is_among(name, "etc home srv data"),

@@ -1,4 +1,4 @@
-//! What a job remembers of destroyed contents from one backup to the next: one file in the state directory.
+//! A job's history of suspected data loss, kept between backups in one file in the state directory.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ use crate::health::change::{dumps, of_files, of_opaque};
 use crate::health::record::Record;
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
-/// Files that turn into noise a few at a time are added up over this time.
+/// Files that are encrypted a few at a time are added up over this time.
 const WINDOW: Duration = Duration::from_secs(14 * 86_400);
 
 /// A snapshot, and when it was finished.
@@ -39,12 +39,12 @@ pub struct OpenLoss {
     earlier: Option<Moment>,
 }
 
-/// A backup that found files turned into noise.
+/// The files that one backup found replaced by high-entropy data.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Noise {
     time: Timestamp,
     files: u64,
-    /// The snapshot before it; once it is told, the one that the alarm has named.
+    /// The preceding snapshot or, once an alarm has been raised, the snapshot that the alarm named.
     sound: Moment,
     /// True if an alarm has counted them.
     is_told: bool,
@@ -56,7 +56,7 @@ pub struct Trail {
     /// The newest loss that nobody has acknowledged.
     pub open: Option<OpenLoss>,
     pub last: Option<Moment>,
-    /// The size of each database's last whole dump.
+    /// The size of each database's last complete dump.
     dumps: BTreeMap<String, u64>,
     noise: Vec<Noise>,
 }
@@ -85,7 +85,7 @@ impl Trail {
             dumps.values().sum::<u64>(),
         );
         self.dumps.extend(dumps);
-        // An earlier release has left no trail.
+        // Earlier releases kept no history, so fall back to the parent snapshot.
         let parent = catalogues.as_ref().and_then(|(old, _)| old.description.snapshot);
         let Some(last) =
             self.last.or_else(|| Some(Moment { id: parent?, time: before?.done.as_ref()?.ended }))
@@ -111,17 +111,18 @@ impl Trail {
         snapshot.statistics.sound_until = self.before_all().map(|sound| sound.time);
     }
 
-    /// The last snapshot before all that is suspected and not acknowledged.
+    /// The last snapshot before every unacknowledged suspected loss.
     fn before_all(&self) -> Option<Moment> {
         let untold = self.noise.iter().find(|one| !one.is_told).map(|one| one.sound);
         self.open.as_ref().map(|open| open.earlier.unwrap_or(open.sound)).or(untold)
     }
 
-    /// The last snapshot before the encryption that goes on `now`.
+    /// The last snapshot before the encryption that is ongoing at `now`.
     fn start_of_noise(&self, now: Timestamp) -> Option<Moment> {
         let recent = || self.noise.iter().filter(|one| one.time.plus(WINDOW) > now);
         let open = self.open.as_ref().map(|open| open.sound);
-        // An attack may gather speed. But the two files that somebody has encrypted last week are not its start.
+        // An attack may accelerate, but a much smaller earlier batch, such as two files that a user encrypted last
+        // week, is not its start.
         let untold = recent().rev().filter(|one| !one.is_told);
         let first = untold.reduce(|later, one| if one.files * 4 >= later.files { one } else { later });
         recent().find(|one| one.is_told && Some(one.sound) == open).or(first).map(|one| one.sound)

@@ -9,7 +9,7 @@ use engine::text::{escape, format};
 use crate::health::overview::{Subjects, hosts};
 use crate::health::picture::{Health, JobHealth, Problem, ago};
 
-/// With more jobs of other hosts than this, the line has no figures of theirs: agents cut long lines.
+/// With more remote jobs than this, their performance data is omitted, because agents truncate long lines.
 const REMOTE_FIGURES_MAX: usize = 10;
 
 /// The state of a service; its number is the exit status.
@@ -56,7 +56,7 @@ pub fn check(health: &Health, limits: Limits) -> (State, String) {
     }
     let mut sentences: Vec<String> = found.iter().map(|one| one.text.clone()).collect();
     if hosts.len() > 1 {
-        // The names come first, so that they are left if the line is cut.
+        // The names come first, so that they survive truncation.
         let names: BTreeSet<&str> = found.iter().map(|one| one.host.as_str()).collect();
         let all = format::counted(hosts.len() as u64, "host", "hosts");
         sentences.insert(
@@ -82,7 +82,7 @@ struct Finding {
     text: String,
 }
 
-/// The age of the job's newest backup in seconds, when that was last known.
+/// The age of the job's newest backup in seconds, as of the last time that it was known.
 fn age(job: &JobHealth) -> Option<u64> {
     Some((job.known_at.seconds - job.backed_up?.seconds).max(0).unsigned_abs())
 }

@@ -1,8 +1,8 @@
 //! The alert rules for Prometheus.
 //!
-//! `rules.yml` has those that Prometheus computes from figures and its own clock, and that therefore fire even
-//! if nothing new is exported. The rest is made from the list of kinds: each problem of `status` fires one
-//! alert, unless one of the first sort already stands for it.
+//! `rules.yml` has the rules that Prometheus computes from metrics and its own clock, which fire even if nothing new is
+//! exported. The other rules are generated from the list of problem kinds: each problem in `status` fires one alert,
+//! unless a computed alert already covers it.
 
 use crate::health::kind::Kind;
 
@@ -10,7 +10,7 @@ const COMPUTED: &str = include_str!("rules.yml");
 /// The alert for problems that have none of their own, such as kinds of a later release.
 const ANY: &str = "LifeboatProblem";
 
-/// The computed alerts that may stand for a problem of this kind, and the labels that both have.
+/// The computed alerts that may cover a problem of this kind, and the labels to match them on.
 fn computed(kind: Kind) -> Option<(&'static str, &'static str)> {
     const JOB: &str = "instance, host, job_name";
     const REPOSITORY: &str = "instance, repository";
@@ -29,7 +29,7 @@ fn computed(kind: Kind) -> Option<(&'static str, &'static str)> {
     })
 }
 
-/// The problems of this kind for which no computed alert stands.
+/// The problems of this kind that no computed alert covers.
 fn expression(kind: Kind) -> String {
     let unless =
         computed(kind).map(|(names, on)| format!(" unless on ({on}) ALERTS{{alertname=~\"{names}\"}}"));

@@ -1,6 +1,6 @@
 //! Serves the metrics for Prometheus, computed anew for each request.
 //!
-//! The calling thread only computes; `web` talks to the clients, so a slow one holds up nobody.
+//! The calling thread only computes; `web` talks to the clients, so a slow client blocks no other.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -14,7 +14,7 @@ use hyper::{Method, Request, StatusCode};
 use support::web::{self, Answer};
 use tokio::sync::oneshot;
 
-/// Where a request waits for the metrics, or for the reason why there are none.
+/// The channel on which a request receives the metrics or an error.
 type Waiting = oneshot::Sender<Result<String, String>>;
 
 /// Serves the output of `make` at /metrics until it is interrupted; `ready` gets the address.
@@ -33,10 +33,10 @@ pub fn serve(
         web::serve(listener, &interrupt, move |request| answer(request, content_type, ask.clone()))
     });
     while let Ok(first) = asked.recv() {
-        // All who are waiting get the same answer, so many requests cost no more than one.
+        // All waiting requests get the same response, so many requests cost no more than one.
         let waiting: Vec<Waiting> = asked.try_iter().chain([first]).collect();
         let made = make();
-        // A client may have gone.
+        // The client may have disconnected.
         waiting.into_iter().for_each(|one| drop(one.send(made.clone())));
     }
     server.join().unwrap_or_else(|_| Err(io::Error::other("the server has failed")))

@@ -25,7 +25,7 @@ pub fn send(server: &str, host: &str, document: &str) -> Result<(), String> {
     let answer = exchange(server, data.to_string().as_bytes()).map_err(|error| error.to_string())?;
     let answer: Value =
         serde_json::from_slice(&answer).map_err(|_| "it is not a Zabbix server".to_owned())?;
-    // The answer is `success` even if no item accepted the value.
+    // The response is `success` even if no item accepted the value.
     let info = answer["info"].as_str().unwrap_or_default();
     if answer["response"] == "success" && info.contains("failed: 0") {
         return Ok(());

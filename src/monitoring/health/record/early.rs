@@ -1,5 +1,5 @@
-//! Reads the records of the first release, so that an upgrade does not forget what is overdue. One counts
-//! until a record of the same name is written.
+//! Reads the records of the first release, so that an upgrade does not forget what is overdue. A legacy record is used
+//! until a new record of the same name is written.
 
 use std::path::Path;
 

@@ -151,7 +151,7 @@ pub fn telegram(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict,
     };
     let button = message.ack_url.as_deref().filter(|link| has_full_host(link));
     let mut answer = post(button)?;
-    // Telegram refuses the whole message if it does not like the button's URL.
+    // Telegram rejects the whole message if it considers the button's URL invalid.
     if button.is_some() && answer.status == 400 {
         answer = post(None)?;
     }
@@ -165,7 +165,7 @@ pub fn telegram(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict,
     })
 }
 
-/// A message for Telegram. Without a `button`, the link for acknowledging ends the text.
+/// A message for Telegram. Without a `button`, the acknowledgement link is appended to the text.
 fn telegram_body(chat: &str, message: &Message<'_>, button: Option<&str>) -> Value {
     let title = cut_utf16(&message.words.title, 1000);
     let whole = format!("{title}\n\n{}", message.words.text);

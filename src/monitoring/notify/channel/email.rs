@@ -1,8 +1,7 @@
 //! Email over SMTP.
 //!
-//! Every attempt uses the same message id, so that mail clients can recognise duplicates. A resolution is
-//! sent as a reply to the email that reported the problem. An address that the server refuses does not keep the
-//! mail from the others.
+//! Every attempt uses the same message id, so that mail clients can recognise duplicates. A resolution is sent as a
+//! reply to the email that reported the problem. If the server rejects one address, the others still get the email.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpStream, ToSocketAddrs as _};
@@ -90,7 +89,7 @@ pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Ver
     }))
 }
 
-/// Whether the server has answered with an error that is not about the login (RFC 4954) or its own state.
+/// Whether the SMTP error may be caused by a recipient, rather than by authentication (RFC 4954) or the server's state.
 fn may_concern_an_address(error: &SmtpError) -> bool {
     let others = [421, 432, 454, 530, 534, 535, 538];
     error.status().is_some_and(|code| !others.contains(&u16::from(code)))

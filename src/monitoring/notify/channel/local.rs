@@ -14,7 +14,7 @@ use crate::notify::event::Severity;
 /// A size that every datagram socket accepts.
 const DATAGRAM_MAX_BYTES: usize = 48 << 10;
 const SYSLOG_MAX_BYTES: usize = 8 << 10;
-/// The exit status with which a program requests a retry: `EX_TEMPFAIL` in sysexits.h.
+/// The exit status with which a program requests a retry; see sysexits.h.
 const TEMPORARY: i32 = 75;
 
 /// Runs a program with the event as JSON on stdin. Exit status 0 means success, 75 "retry later".

@@ -1,7 +1,7 @@
 //! Code shared by all channels. The channels themselves are in the submodules.
 //!
-//! A channel converts a `Message` to its service's format, sends it once, and returns a `Verdict`. The caller
-//! decides whether to retry, based on the verdict and on whether the service deduplicates messages.
+//! A channel converts a `Message` to its service's format, sends it once, and returns a `Verdict`. The caller decides
+//! whether to retry, based on that result and on whether the service deduplicates messages.
 
 pub mod chat;
 pub mod email;

@@ -13,12 +13,12 @@ const BODY_MAX_BYTES: usize = 100_000;
 const FLIP: &str =
     "Nothing is mended. The check goes up for a moment, so that it can alert you of another problem.";
 
-/// A check that other problems keep down.
+/// Why a Healthchecks check must stay down: other problems are still open.
 #[derive(Clone, Debug)]
 pub struct CheckDown {
-    /// The title and the text of the newest.
+    /// The title and text of the newest open problem.
     pub words: String,
-    /// True if the problem at hand needs an alert of its own.
+    /// True if the current problem needs its own alert, which a check that is already down would not send.
     pub hides_news: bool,
 }
 

@@ -53,7 +53,7 @@ pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Ver
     Ok(combined(numbers, numbers.iter().map(send_to).collect()))
 }
 
-/// One verdict for one or more numbers. A partial success is in doubt, as a retry would text somebody twice.
+/// Combines the results for one or more numbers. A partial success is in doubt, as a retry would text somebody twice.
 fn combined(numbers: &[String], mut verdicts: Vec<Verdict>) -> Verdict {
     let failure = |(number, verdict): (&String, &Verdict)| Some(format!("{number}: {}", verdict.trouble()?));
     let failures: Vec<String> = numbers.iter().zip(&verdicts).filter_map(failure).collect();

@@ -1,8 +1,8 @@
-//! What the services' URLs look like: which service one belongs to, and how a path is added to it.
+//! Recognises services by their URLs, and appends paths and parameters to URLs.
 
 use std::net::Ipv6Addr;
 
-/// The domains of services that are told through one URL, each with its type of channel.
+/// The domains of services that are configured by a single URL, each with its channel type.
 const SERVICES: [(&str, &str); 13] = [
     ("hooks.slack.com", "slack"),
     ("hooks.slack-gov.com", "slack"),
@@ -51,7 +51,7 @@ pub fn is_like_ping(url: &str) -> bool {
     }
 }
 
-/// Whether the host is an address or has a dot. Telegram takes no other URL for a button.
+/// Whether the host is an address or has a dot. Telegram accepts only such URLs for buttons.
 pub fn has_full_host(url: &str) -> bool {
     host(url).is_some_and(|host| host.trim_matches('.').contains('.') || host.parse::<Ipv6Addr>().is_ok())
 }

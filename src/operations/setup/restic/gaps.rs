@@ -1,4 +1,4 @@
-//! Names what restic has lately saved on this machine, and the jobs do not.
+//! Reports paths that restic recently backed up on this machine but the jobs do not.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -37,8 +37,8 @@ pub fn has_sources(recent: &[&Original], context: &Context) -> Result<bool, Fail
     Ok(here.is_empty() && absent.is_empty())
 }
 
-/// Warns of the files of `recent` that the newest backup lacks: those that still exist, and those of directories
-/// that look like the mount point of a missing disk. Returns false if a source looks so.
+/// Warns of the files of `recent` that the newest backup lacks: those that still exist, and those of directories that
+/// look like the mount point of a missing disk. Returns false if a whole source looks like such a mount point.
 pub fn has_files(recent: &[&Original], context: &Context) -> Result<bool, Failure> {
     if join::cannot_restore(context) {
         return Ok(true);

@@ -11,7 +11,7 @@ use engine::base::error_kind::ErrorKind;
 use engine::filter::read_exclude_file;
 use engine::text::escape;
 
-/// restic's options `given` as Lifeboat's. The lines of exclude files become patterns.
+/// Translates restic's exclude options to Lifeboat's. The lines of exclude files become patterns.
 pub fn options(given: &ExcludeArgs, context: &Context) -> Result<ExcludeArgs, Failure> {
     let mut patterns = given.exclude.clone();
     for file in &given.exclude_file {

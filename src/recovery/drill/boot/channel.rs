@@ -23,7 +23,7 @@ const ANSWER_MAX_BYTES: u64 = 1 << 30;
 
 pub struct Channel<'a> {
     pub client: &'a Client,
-    /// Why the store has last failed to answer. That is no fault of the backup.
+    /// The last error in reaching the store. It does not count against the backup.
     pub outage: Mutex<Option<String>>,
 }
 

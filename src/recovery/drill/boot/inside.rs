@@ -1,6 +1,7 @@
-//! Lets a rescue system rebuild the host inside the virtual machine, with the command that a kit which boots runs too.
+//! Lets a rescue system rebuild the host inside the virtual machine, with the same command that a bootable kit runs.
 //!
-//! The guest gets the repository's keys, but not the way to its store (`channel`). What it reports counts for its own host's jobs only.
+//! The guest gets the repository's keys, but no direct access to its store (see `channel`). Its report is accepted only
+//! for its own host's jobs.
 
 use std::fs::File;
 use std::os::unix::fs::MetadataExt as _;
@@ -40,11 +41,11 @@ use crate::rescue::record::{Rehearsal, Verdict};
 
 /// The rescue system and the repository's index live in memory.
 const MEMORY_MIN_BYTES: u64 = 1536 << 20;
-/// A rebuild takes as long as its data need. It is given up once it has neither used a disk nor said anything for this long.
+/// A rebuild takes as long as its data need. It is aborted after this long without disk I/O or console output.
 const SILENCE: Duration = Duration::from_secs(3600);
 const LAST_LINES: usize = 4;
 
-/// Puts a rescue system into `place`, and says whose it is. The inner error says why there is none.
+/// Puts a rescue system into `place`, and describes its origin. The inner error says why there is none.
 pub fn fetch(
     context: &Context<'_>,
     original: &Original<'_>,
@@ -99,7 +100,7 @@ pub(super) fn rebuild(
             place,
             context.interrupt,
         )?;
-        // It has the keys, and QEMU has read it.
+        // The initrd contains the keys, and QEMU has already loaded it.
         remove_if_present(&place.join(WHOLE_INITRD))?;
         for number in 0..PORTS {
             let (port, channel) = (qemu::connect(place, &qemu::port(number))?, &channel);
@@ -185,7 +186,7 @@ fn overlay(context: &Context<'_>, jobs: &[Rehearsal], orders: &Orders<'_>) -> Re
     Ok(overlay)
 }
 
-/// Shows what the guest says until it has ended or is given up. Returns its report.
+/// Relays the guest's console output until it finishes or times out. Returns its report.
 fn attend(context: &Context<'_>, guest: &mut Guest, place: &Path) -> Result<String, DrillError> {
     let (mut shown, mut moved) = (String::new(), (Instant::now(), 0));
     loop {
@@ -208,7 +209,7 @@ fn attend(context: &Context<'_>, guest: &mut Guest, place: &Path) -> Result<Stri
     }
 }
 
-/// Takes over what the guest has `told` of one of `jobs`. Times and objectives are the drill's own.
+/// Merges the guest's result into the matching entry of `jobs`. Times and objectives are the drill's own.
 fn adopt(mut told: Rehearsal, jobs: &mut [Rehearsal], took: Duration) {
     let Some(job) = jobs.iter_mut().find(|job| job.name == told.name) else { return };
     told.findings.retain(|finding| finding.verdict != Verdict::ObjectiveMissed);

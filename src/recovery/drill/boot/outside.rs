@@ -1,4 +1,4 @@
-//! Rebuilds the host into images on this machine, for a snapshot without a rescue system where none can be made either.
+//! Rebuilds the host into images on this machine, if the snapshot has no rescue system and none can be built here.
 //!
 //! The host's own programs then install its boot loader and load its databases, as root on this machine.
 
@@ -17,7 +17,7 @@ use crate::rescue::context::Context;
 use crate::rescue::disks::Original;
 use crate::rescue::disks::run::{End, execute};
 
-/// Stands in for the user: the images are the drill's own.
+/// Confirms overwrites on the user's behalf, because the images belong to the drill.
 struct Deputy<'a> {
     user: &'a dyn Operator,
     passphrases: &'a [(String, SecretText)],

@@ -1,5 +1,5 @@
-//! The unit that a drill adds to its copy of a machine: it waits until the start is over, runs the job's checks, and
-//! reports on the second serial port.
+//! The unit that a drill adds to its copy of a machine: it waits until the boot has finished, runs the job's checks,
+//! and reports on the second serial port.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,7 +47,7 @@ pub struct Told {
     /// Units that need a network, and so were masked or have failed.
     offline: BTreeSet<String>,
     active: BTreeSet<String>,
-    /// The original's cards and configured addresses, each with whether the copy has it.
+    /// The original's network interfaces and configured addresses, each with whether the copy has it.
     network: BTreeMap<String, bool>,
     /// The exit status and the last output of each check, by its number.
     checks: BTreeMap<usize, (String, String)>,
@@ -79,7 +79,7 @@ impl Told {
     }
 }
 
-/// Compares the report with the `original` as its backup found it. There is none from a machine without systemd.
+/// Compares the report with the state of the `original` at backup time. A machine without systemd sends no report.
 pub fn judge(told: Option<&Told>, original: &SystemState, wishes: &BootWishes, rehearsal: &mut Rehearsal) {
     for (number, check) in wishes.checks.iter().enumerate() {
         let name = format!("check {check}");

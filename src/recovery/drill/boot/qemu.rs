@@ -1,4 +1,5 @@
-//! A virtual machine in QEMU, whose network cards lead nowhere, and which is controlled through its monitor (QMP).
+//! A virtual machine in QEMU, whose network interfaces are not connected, and which is controlled through its monitor
+//! (QMP).
 //!
 //! Its first serial port is the console, and the second takes the report of the probe. Both go to files.
 
@@ -24,9 +25,8 @@ use crate::drill::error::DrillError;
 use crate::plan::packages::UEFI_FIRMWARE;
 
 const PROGRAM: &str = "qemu-system-x86_64";
-/// Where Red Hat has it.
 const OTHER_PROGRAM: &str = "/usr/libexec/qemu-kvm";
-/// How often a rescue system can connect to the repository.
+/// The number of connections that a rescue system can open to the repository.
 pub const PORTS: usize = 12;
 /// Files in the machine's directory.
 pub const CONSOLE: &str = "console.txt";
@@ -57,7 +57,6 @@ pub enum Bus {
 pub struct Hardware {
     /// Raw images, in the order in which the firmware tries them. The machine writes to them.
     pub disks: Vec<(PathBuf, Bus)>,
-    /// The hardware addresses of its network cards.
     pub cards: Vec<String>,
     /// Whether it starts the rescue system in its directory, and has the ports to the repository.
     pub is_rescue: bool,
@@ -65,7 +64,7 @@ pub struct Hardware {
     pub memory_bytes: u64,
 }
 
-/// As much as the original had, but no more than half of what is free here.
+/// As much memory as the original had, but no more than half of what is free here.
 pub fn memory_for(original_bytes: u64) -> u64 {
     let info = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
     let free = info
@@ -95,7 +94,7 @@ fn firmware() -> Option<&'static str> {
 }
 
 impl Hardware {
-    /// What this machine lacks to run it.
+    /// The programs and firmware that must be installed to run this VM.
     pub fn uninstalled(&self) -> Vec<String> {
         let programs = [(PROGRAM, program()), ("setpriv", find_program("setpriv"))]
             .into_iter()
@@ -136,7 +135,7 @@ impl Hardware {
             }
         }
         let mut words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
-        // Everything in there runs as root, so hardening would only cost time.
+        // Everything in the rescue system runs as root, so hardening would only cost time.
         words.extend(
             self.is_rescue
                 .then(|| {
@@ -184,7 +183,8 @@ fn invocation(words: Vec<String>, place: &Path) -> Invocation {
     invocation.variable("TMPDIR", place)
 }
 
-/// /dev/kvm may exist and not work, as in some virtual machines. So a boot sector is run, which ends QEMU with 33.
+/// /dev/kvm may exist and not work, as in some virtual machines. So a boot sector is run, which makes QEMU exit with
+/// status 33.
 fn has_kvm(place: &Path) -> bool {
     let mut sector = [0; 512];
     sector[..7].copy_from_slice(b"\xb0\x10\xba\x01\x05\xee\xf4");
@@ -199,7 +199,7 @@ fn has_kvm(place: &Path) -> bool {
         && trial.run(Input::Nothing, None).is_ok_and(|finished| finished.ending == Ending::Exited(33))
 }
 
-/// Without the processor's help, KVM (as PVM) may run a boot sector, but no ordinary kernel.
+/// Without hardware virtualisation, KVM (as PVM) may run a boot sector, but no ordinary kernel.
 fn can_virtualize(cpuinfo: &str) -> bool {
     cpuinfo.split_whitespace().any(|flag| ["vmx", "svm"].contains(&flag))
 }
@@ -216,13 +216,13 @@ impl Guest {
         let has_kvm = has_kvm(place);
         let monitor = Dialogue::start(&invocation(hardware.words(has_kvm), place), interrupt)?;
         let mut guest = Self { monitor, place: place.to_owned(), has_kvm };
-        // If QEMU does not start, this has its reason.
+        // If QEMU fails to start, this read returns its error.
         guest.monitor.line().map_err(failed)?;
         guest.ask("qmp_capabilities", json!({}))?;
         Ok(guest)
     }
 
-    /// The answer to a command; null if QEMU refuses it.
+    /// Runs a QMP command and returns its result; null if QEMU rejects it.
     fn ask(&mut self, command: &str, arguments: Value) -> Result<Value, DrillError> {
         self.monitor
             .say(&format!("{}\n", json!({"execute": command, "arguments": arguments})))

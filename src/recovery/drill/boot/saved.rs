@@ -17,7 +17,7 @@ use crate::rescue::disks::BOOT;
 use crate::rescue::error::RescueError;
 use crate::rescue::record::{Rehearsal, Verdict};
 
-/// Nothing says how much memory the machine of a saved disk had.
+/// The default memory size, since a disk image does not record that of its machine.
 const MEMORY_BYTES: u64 = 4 << 30;
 /// The type of an EFI system partition, as a GPT stores it.
 const EFI_PARTITION: &[u8] = b"\x28\x73\x2a\xc1\x1f\xf8\xd2\x11\xba\x4b\x00\xa0\xc9\x3e\xc9\x3b";
@@ -60,7 +60,8 @@ pub fn start(
     create_private_dir(place)?;
     context.monitor.event(Event::Stage("booting"));
     let memory_bytes = limits.memory_bytes.unwrap_or_else(|| memory_for(MEMORY_BYTES));
-    // Nothing says which drivers it has, either: a virtual machine's may be for virtio alone, and Windows lacks those.
+    // The installed drivers are unknown, so try both buses: a VM may support only virtio, and Windows lacks virtio
+    // drivers.
     let firmwares = [is_uefi.then_some(true), has_code.then_some(false)].into_iter().flatten();
     let mut first = None;
     for (is_uefi, bus) in firmwares.flat_map(|is_uefi| [(is_uefi, Bus::Virtio), (is_uefi, Bus::Sata)]) {

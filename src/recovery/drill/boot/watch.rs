@@ -1,7 +1,7 @@
-//! Watches a starting machine until it is up, has failed, or has had its time.
+//! Watches a starting machine until it is up, has failed, or times out.
 //!
-//! A machine with the probe says when it is up. Any other is up if it shuts down at the power button, which neither
-//! firmware, boot loader nor an emergency shell answers, or if it asks for a login on its serial console.
+//! A machine with the probe reports when it is up. Any other is up if it shuts down on the power button, which
+//! firmware, boot loaders and emergency shells ignore, or if it asks for a login on its serial console.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -30,7 +30,7 @@ const LIMITS: (Duration, Duration) = (Duration::from_secs(600), Duration::from_s
 const STILL: Duration = Duration::from_secs(20);
 /// How much of the end of the console, and of the probe's report, is read.
 const TAIL_BYTES: u64 = 64 << 10;
-/// What a console says when the boot will not go on by itself.
+/// Console messages that mean the boot is stuck.
 const DEAD_ENDS: [&str; 9] = [
     "Kernel panic - not syncing",
     "(initramfs)",
@@ -64,7 +64,7 @@ struct Watch<'a> {
     frames: BTreeSet<[u8; 32]>,
     changed: Instant,
     screen: Option<Vec<u8>>,
-    /// When the screen had come to rest before the power button was last pressed, and what it showed.
+    /// When the screen last changed before the power button was last pressed, and what it showed.
     pressed: Option<(Instant, Option<Vec<u8>>)>,
     /// The length of the console when a passphrase was last typed, and how many were.
     typed: (usize, usize),
@@ -130,7 +130,7 @@ pub fn boot(
 }
 
 impl Watch<'_> {
-    /// Takes a picture, and presses the power button if that is wanted and the screen has come to rest.
+    /// Takes a screenshot, and presses the power button if `may_press` is set and the screen is idle.
     fn look(&mut self, may_press: bool) -> Result<(), DrillError> {
         self.screen = self.guest.screen()?;
         let console = self.place.join(CONSOLE).metadata().map_or(0, |file| file.len()).to_le_bytes();

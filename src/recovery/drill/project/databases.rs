@@ -1,8 +1,8 @@
 //! The result of each database of a compose project in a drill.
 //!
-//! SQLite files are checked as they were restored, before a service can replace a damaged one, and whether or not the copy
-//! starts. A server reads its own files in a step of the plan, which waits for no other service to succeed. The data of
-//! every other service are listed as not checked, so no engine has to be known in order to be named.
+//! SQLite files are checked as they were restored, before a service can replace a damaged one, and whether or not the
+//! copy starts. A server reads its own files in a step of the plan, which waits for no other service to succeed. The
+//! data of every other service are listed as not checked, so unknown engines are reported too.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -29,7 +29,7 @@ pub fn component_of(container: &Container) -> String {
     format!("read-{}", container.service())
 }
 
-/// What a service keeps in its directories, as far as that is known. A later one outweighs an earlier one.
+/// What a service keeps in its directories, as far as that is known. Later variants take precedence.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Contents {
     Unknown,
@@ -39,7 +39,7 @@ enum Contents {
     OtherServer,
     /// The files of PostgreSQL, MariaDB or MySQL.
     SqlServer,
-    /// Whatever it is, a rescue loads a dump instead, which has a result of its own.
+    /// A rescue loads a dump instead of using the files, which has a result of its own.
     Dumped,
 }
 
@@ -190,7 +190,7 @@ impl Databases {
     }
 }
 
-/// Whatever has kept a copy from starting is a finding of its own, so no database is required.
+/// Records an optional check: a failure to start the copy is already a separate finding.
 fn note(subject: String, result: CheckResult, rehearsal: &mut Rehearsal) {
     rehearsal.intact.extend((result == CheckResult::Passed).then(|| subject.clone()));
     rehearsal.record(CheckRecord::optional(subject, result));

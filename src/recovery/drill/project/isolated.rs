@@ -1,4 +1,4 @@
-//! The compose file of a project's copy, which neither the original nor anybody else can notice.
+//! Generates the compose file for a drill's copy of a project, isolated from the original and from everything else.
 //!
 //! It is built from a list of allowed keys. Every mount lies in the sandbox, and every network is new and internal. There
 //! are no ports, labels, devices, sockets, namespaces of the machine or added privileges. Variables and mounts come from
@@ -38,7 +38,7 @@ const ALLOWED: [&str; 19] = [
     "user",
     "working_dir",
 ];
-/// Files of this machine that tell only its time zone.
+/// Host files that reveal only the time zone.
 const CLOCK: [&str; 2] = ["/etc/localtime", "/etc/timezone"];
 /// The capabilities that every container has unless they are dropped.
 const USUAL: [&str; 14] = [
@@ -72,7 +72,7 @@ pub struct Isolated {
     pub text: String,
     /// The paths in the sandbox that it mounts.
     pub mounted: BTreeSet<String>,
-    /// For each service, a sentence with what it has to do without.
+    /// For each service, a sentence listing what was removed from it.
     pub withheld: Vec<String>,
 }
 
@@ -224,7 +224,8 @@ fn add_mounts(
     }
 }
 
-/// The `network_mode` of a service that has no network of its own. Those that had the machine's share the first one's.
+/// The `network_mode` of a service that has no network of its own. Services that used host networking share the network
+/// of the first such service.
 fn shared_network(container: &Container, record: &Record) -> Option<String> {
     let first = |is_it: &dyn Fn(&Container) -> bool| record.containers.iter().find(|one| is_it(one));
     let owner = match (container.network_mode.as_str(), container.network_mode.strip_prefix("container:")) {

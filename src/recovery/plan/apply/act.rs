@@ -39,7 +39,8 @@ use crate::plan::{disks, sandbox};
 
 /// Maximum failed files listed by name.
 const LISTED_MAX: usize = 5;
-/// Held while a step replaces a file. Steps run in parallel, but several may edit one file, and all drafts have one name.
+/// Held while a step replaces a file. Steps run in parallel, but several may edit one file, and all use the same
+/// temporary file name.
 static EDITING: Mutex<()> = Mutex::new(());
 
 /// How a step was completed and how much work it took.
@@ -147,7 +148,7 @@ impl Shared<'_> {
         Ok(Completion::Now)
     }
 
-    /// Records that `step` has done what it could, and why that is not all.
+    /// Reports `flaws` and records `step` as incomplete, if there are any.
     fn fall_short(&self, step: &Step, flaws: &[String]) -> Result<(), StepError> {
         if flaws.is_empty() {
             return Ok(());
@@ -161,7 +162,7 @@ impl Shared<'_> {
         Ok(self.note(&Line::Incomplete { step: step.id.clone(), entries, why })?)
     }
 
-    /// Passes a step of a database to the executor that `database restore` uses too.
+    /// Runs a database step with the executor that `database restore` also uses.
     fn load(
         &self,
         step: &Step,
@@ -188,7 +189,7 @@ impl Shared<'_> {
                 loader.generation(action, &runner).map_err(StepError::from_load)?,
             )?;
         }
-        // A script cannot always tell its own earlier work from somebody else's.
+        // A script cannot always distinguish the results of an earlier attempt from other data.
         let action = &mut action.clone();
         for command in action.commands_mut().filter(|command| in_doubt && command.is_script()) {
             command.env.insert("IN_DOUBT".into(), "1".into());
@@ -210,7 +211,7 @@ impl Shared<'_> {
         Ok(Completion::Now)
     }
 
-    /// True if only a person can say whether `step` may run again after an interruption.
+    /// True if the user must decide whether `step` may run again after an interruption.
     fn needs_decision(&self, step: &Step, action: &Action) -> bool {
         !action.repeatable && !self.repeat.contains(&step.id)
     }

@@ -1,7 +1,7 @@
-//! Asks the guards of restores and loads about a plan's steps before the first one runs.
+//! Runs the restore and load safety checks for all steps of a plan before the first step starts.
 //!
-//! Each step meets its guards again when it runs. But by then the user has confirmed, and earlier steps have
-//! changed the target.
+//! Each step is checked again when it runs. But by then the user has confirmed, and earlier steps have changed the
+//! target.
 
 use std::path::Path;
 
@@ -17,7 +17,7 @@ use crate::plan::files;
 use crate::plan::load::Loader;
 use crate::plan::safeguards::power_of;
 
-/// Refuses the plan if one of the steps whose id `is_open` would be refused.
+/// Refuses the plan if any pending step would be refused.
 pub fn admit(context: &Context<'_>, is_open: impl Fn(&str) -> bool) -> Result<(), PlanError> {
     let (content, repository) = (&context.plan.content, context.indexed.repository());
     let root = context.safeguards.protected.admit_place(Path::new(&content.target.root));

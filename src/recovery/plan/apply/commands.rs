@@ -144,7 +144,7 @@ impl Runner<'_> {
 
 impl Surroundings for Runner<'_> {
     fn prepare(&self, command: &CommandLine) -> Result<Invocation, LoadError> {
-        // A runtime needs its socket and the user's settings, and a container is confined by itself.
+        // A container runtime needs its socket and the user's settings, and a container is already isolated.
         if command.unconfined || command.container.is_some() {
             return Inherited::default().prepare(command);
         }

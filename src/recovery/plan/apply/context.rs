@@ -1,4 +1,4 @@
-//! What a run is given: the plan, the user's options, and somebody to ask.
+//! The inputs of a run: the plan, the user's options, and the user interface.
 
 use std::path::Path;
 

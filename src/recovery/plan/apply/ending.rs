@@ -1,4 +1,4 @@
-//! How a step of a run ends.
+//! The outcome of a step.
 
 use crate::plan::apply::log::Completion;
 

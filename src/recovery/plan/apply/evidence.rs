@@ -238,7 +238,7 @@ fn remote(found: &Verified<Proof>, finding: &mut Finding) -> Vec<u8> {
     bytes
 }
 
-/// Verifies the journal `name`, and holds it against the record from the same place.
+/// Verifies the journal `name` and compares it with the record stored alongside it.
 fn compare_journal(lines: &[u8], name: &str, (record, place): (&RunRecord, &str), finding: &mut Finding) {
     match journal::verify(lines, name) {
         Ok(contents) => {

@@ -53,7 +53,8 @@ pub enum Line {
         step: String,
         /// The attempt number, counted from 1.
         attempt: u32,
-        /// In a second such line of a step that replaces live data: what identified those before the attempt.
+        /// The generation of the live data before the attempt. Set only in the second intent of a step that replaces
+        /// live data.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         generation: Option<String>,
     },
@@ -122,7 +123,7 @@ pub struct Past {
     pub steps: BTreeMap<String, Known>,
     /// The target disks that the run has started to overwrite, keyed by name.
     pub disks: BTreeMap<String, BegunDisk>,
-    /// What identified the live data before the last attempt of each step that replaces them.
+    /// For each step that replaces live data, the generation of that data before the last attempt.
     pub generations: BTreeMap<String, String>,
     pub observations: Vec<Observation>,
     /// The steps that could not restore every entry exactly.

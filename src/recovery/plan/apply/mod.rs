@@ -1,11 +1,10 @@
 //! Applies a plan. This is the only part of the planner that changes the target.
 //!
-//! `apply` takes the plan's lock, checks that the plan is still valid, reads the journal of any interrupted
-//! run, asks the user to confirm disks, and passes the steps to `schedule`. A step's intent is recorded
-//! durably before it starts (`log`), and its result before any dependent step starts. After a crash, a step
-//! with an intent but no result is in doubt, and its own check decides whether to repeat it (`act`). At the
-//! end, cleanup commands run, mounts and devices are released, any sandbox is verifiably removed, and a
-//! record is written.
+//! `apply` takes the plan's lock, checks that the plan is still valid, reads the journal of any interrupted run, asks
+//! the user to confirm disks, and passes the steps to `schedule`. A step's intent is recorded durably before it starts
+//! (`log`), and its result before any dependent step starts. After a crash, a step with an intent but no result is in
+//! doubt, and its own check decides whether to repeat it. At the end, cleanup commands run, mounts and devices are
+//! released, any sandbox is verifiably removed, and a record is written.
 
 pub mod act;
 mod admit;

@@ -1,8 +1,8 @@
 //! Keeps a step from replacing live data a second time.
 //!
-//! A run may be killed after a load has committed and before the journal says so. The application then writes to the restored
-//! data, and a repeated load would discard that. So the journal records what identifies the live data before each attempt.
-//! While that is unchanged, no attempt has taken effect. Otherwise a person decides.
+//! A run may be killed after a load has committed and before the journal says so. The application then writes to the
+//! restored data, and a repeated load would discard that. So the journal records a generation marker of the live data
+//! before each attempt. If the marker is unchanged, no attempt has taken effect. Otherwise the user decides.
 //!
 //! `predecessors` does the same for the journals of other plans.
 
@@ -26,7 +26,8 @@ impl Shared<'_> {
         content.target.kind == TargetKind::RunningSystem && (action.overwrites.is_some() || is_unmarked)
     }
 
-    /// Lets an `attempt` of `step` replace the live data, whose present `generation` is as `action::Overwrite` describes it.
+    /// Checks that this `attempt` of `step` may replace the live data, and journals its current `generation` (see
+    /// `action::Overwrite`).
     pub(super) fn admit_overwrite(
         &self,
         step: &Step,
@@ -54,7 +55,7 @@ impl Shared<'_> {
     }
 }
 
-/// True if both are of the same destination, and differ.
+/// True if the two generations refer to the same destination but differ.
 fn has_changed(earlier: &str, now: &str) -> bool {
     earlier != now && earlier.split(' ').next() == now.split(' ').next()
 }

@@ -1,7 +1,7 @@
 //! Keeps a plan from replacing a database that the unfinished run of another plan has already put in place.
 //!
-//! An edited plan file gives another plan with a journal of its own, and its loads would discard what was written since the
-//! first run. Each database is judged by itself, so that keeping one does not skip the restore of another.
+//! Editing a plan file produces a new plan with its own journal, and its loads would discard what was written since the
+//! first run. Each database is checked separately, so that keeping one does not skip the restore of another.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -18,7 +18,7 @@ use crate::plan::artefact::{Plan, Step, Work};
 use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
 
-/// The loads of a plan that an unfinished run may have made already.
+/// The database loads of a plan that an unfinished run may already have performed.
 pub struct RepeatedLoads {
     /// When that run began.
     pub began: Timestamp,
@@ -49,8 +49,8 @@ impl Predecessor {
         live_loads(&self.plan).filter(|(step, _)| self.run.acted.contains(&step.id)).map(|(_, action)| action)
     }
 
-    /// Whether `later`, an action of `plan`, loads the same database as its `own`. An edit may have changed how a server is
-    /// addressed, so within versions of one plan the same dump counts too.
+    /// Whether `later`, an action of `plan`, loads the same database as `own`, an action of this run. An edit may have
+    /// changed how a server is addressed, so within versions of one plan the same dump counts too.
     fn is_repeated(&self, own: &Action, plan: &Plan, later: &Action) -> bool {
         own.replaces.is_some() && own.replaces == later.replaces
             || self.plan.content.name == plan.content.name && own.id == later.id

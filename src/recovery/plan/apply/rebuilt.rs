@@ -1,4 +1,5 @@
-//! The steps of a rebuild that are no commands. Each returns its flaws: the machine starts with them, but is not what it was.
+//! The rebuild steps that are not commands. Each returns its non-fatal problems: the machine will boot, but differs
+//! from the original.
 
 use std::path::{Path, PathBuf};
 
@@ -15,7 +16,7 @@ use crate::plan::artefact::Files;
 use crate::plan::error::StepError;
 use crate::plan::files::{entry_at, reading};
 
-/// Fails if the machine would not start.
+/// Inspects the rebuilt disks and configuration. Fails if the machine would not boot.
 pub(super) fn inspect(runner: &Runner<'_>, inspection: &Inspection) -> Result<Vec<String>, StepError> {
     let (context, likeness, mut probed) = (runner.shared.context, &inspection.likeness, String::new());
     for node in &inspection.nodes {
@@ -56,7 +57,8 @@ fn resolve(runner: &Runner<'_>, node: &str) -> Result<PathBuf, StepError> {
     Ok(node.canonicalize().unwrap_or(node))
 }
 
-/// The files below the `directories` of `root` that have one of `words`. LVM's are records of the past.
+/// The files below the `directories` of `root` that contain one of `words`. LVM's files are skipped, because they only
+/// record old metadata.
 fn naming(
     runner: &Runner<'_>,
     root: &str,
@@ -79,7 +81,8 @@ fn naming(
         .collect())
 }
 
-/// Writes the saved disk `path` to `node`. A guest's volume that fails must not keep its host from starting.
+/// Writes the saved disk `path` to `node`. Failures are not fatal: a guest's volume must not keep its host from
+/// booting.
 pub(super) fn fill(runner: &Runner<'_>, path: &str, node: &str) -> Result<Vec<String>, StepError> {
     let (context, snapshot) = (runner.shared.context, runner.snapshot()?);
     let Some(entry) = entry_at(&reading(context.indexed, context.interrupt), &snapshot, path.as_ref()) else {

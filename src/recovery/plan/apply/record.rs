@@ -103,7 +103,7 @@ pub struct StepRecord {
     /// Total execution time of all attempts, in seconds.
     pub seconds: f64,
     pub predicted: Option<Estimate>,
-    /// Whether it took between the best and the worst predicted time; `None` unless one attempt did it.
+    /// Whether the duration was within the predicted range; `None` unless the step succeeded at the first attempt.
     pub within_bar: Option<bool>,
     pub why: Option<String>,
     /// The reason for a failure, if it is one that callers act on; only known right after the run.

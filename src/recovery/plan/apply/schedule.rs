@@ -88,7 +88,7 @@ impl Schedule<'_> {
                 if going == 0 {
                     break;
                 }
-                // `tell` is still alive, so `recv` cannot fail.
+                // `sender` is still alive, so `recv` cannot fail.
                 let Ok(result) = told.recv() else { break };
                 going -= 1;
                 match self.take(result, progress) {

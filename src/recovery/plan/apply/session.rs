@@ -471,8 +471,8 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Whether the recovery time objectives were met, including time spent waiting for the user.
-    /// A failed, skipped or incomplete step misses its objectives. Pending work has no verdict until late.
+    /// Whether the recovery time objectives were met, including time spent waiting for the user. A failed, skipped or
+    /// incomplete step misses its objectives. Pending work gets no verdict until it has exceeded its limit.
     fn verdicts(&self, total_seconds: f64) -> Vec<Verdict> {
         let content = &self.context.plan.content;
         let steps_of = |name: Option<&String>| -> Vec<&String> {

@@ -27,7 +27,7 @@ pub struct Shared<'a> {
     pub begun_disks: Mutex<BTreeMap<String, BegunDisk>>,
     /// The steps of this session that could not restore every entry exactly.
     pub incomplete: Mutex<BTreeMap<String, Option<String>>>,
-    /// What identified the live data before the last attempt of each step that replaces them.
+    /// For each step that replaces live data, the generation of that data before the last attempt.
     pub generations: Mutex<BTreeMap<String, String>>,
     /// The steps that `--repeat` selects.
     pub repeat: BTreeSet<String>,

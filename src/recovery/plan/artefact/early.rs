@@ -1,8 +1,8 @@
-//! Plans as the first release had them.
+//! Compatibility with the plan format of the first release.
 //!
-//! Its steps are spelled differently, so the id is verified on the text, before that is brought into the
-//! present shape. Its documents said of every step whether it allows devices and setuid bits. A plan's file
-//! has only what the plan file asked for, so `--json` fills in the rest and names it under `implied`.
+//! That release serialised steps differently, so the id is verified on the original JSON before conversion. Its output
+//! also stated for every step whether devices and setuid bits are allowed. A built plan stores only what the plan file
+//! specified, so `--json` adds the other fields and lists them under `implied`.
 
 use engine::base::hex;
 use serde_json::{Map, Value, json};
@@ -34,7 +34,7 @@ pub fn document(plan: &Plan) -> Result<Value, PlanError> {
     Ok(document)
 }
 
-/// The document in `bytes` without what `--json` filled in, and whether its content is what its id says.
+/// The document in `bytes` without what `--json` filled in, and whether its content matches its id.
 fn as_built(bytes: &[u8]) -> Option<(Value, bool)> {
     let mut as_built: Value = serde_json::from_slice(bytes).ok()?;
     for files in restores(&mut as_built) {
@@ -46,12 +46,12 @@ fn as_built(bytes: &[u8]) -> Option<(Value, bool)> {
     Some((as_built, is_intact))
 }
 
-/// True if `bytes` hold a plan, in whichever spelling, whose content is not what its id says.
+/// True if `bytes` hold a plan, in either format, whose content does not match its id.
 pub fn is_changed(bytes: &[u8]) -> bool {
     as_built(bytes).is_some_and(|(plan, is_intact)| !is_intact && plan["schema"] == SCHEMA)
 }
 
-/// The plan in `bytes`; `None` unless it is one whose content is what its id says.
+/// The plan in `bytes`; `None` if it is invalid or its content does not match its id.
 pub fn read(bytes: &[u8]) -> Option<Plan> {
     let (as_built, _) = as_built(bytes).filter(|(_, is_intact)| *is_intact)?;
     let mut plan = as_built.clone();

@@ -26,7 +26,7 @@ fn is_cluster(dump: &Attachment) -> bool {
     dump.engine().is_some_and(Engine::is_base_backup)
 }
 
-/// Fails if the component has keys for a base backup, and none is among its `dumps`.
+/// Fails if the component has base backup keys that are invalid or do not fit its `dumps`.
 pub fn expect_one<'a>(
     own: &ComponentContext<'_>,
     dumps: impl Iterator<Item = &'a Attachment>,
@@ -93,9 +93,9 @@ fn stop(
 ) -> Result<(SnapshotId, Stop), WalError> {
     let reading = Reading { monitor: context.monitor, ..reading(context.indexed, context.interrupt) };
     let (named, repository) = (base_of(snapshot, dump)?, context.indexed.repository());
-    // Other hosts matter only if one of them may have to stand in with its base backup.
+    // Other hosts' snapshots are needed only if one of their base backups may have to replace this one.
     let hosts = if known_fault(dump).is_some() { &[] } else { std::slice::from_ref(&snapshot.host) };
-    // Nobody has chosen the snapshot of a rescue.
+    // In a rescue, the snapshot was selected automatically, so earlier ones are considered too.
     let all = context
         .file
         .is_compared
@@ -111,7 +111,7 @@ fn stop(
         settle(&reading, context.safeguards, &bases, wanted).map(|(base, stop)| (base.snapshot.id, stop))
     };
     match find(&wanted) {
-        // A rescue takes the newest that there is before its time.
+        // If the target time is beyond the end of the WAL, a rescue recovers as far as possible.
         Err(WalError::Beyond(_)) if context.file.is_compared => {
             find(&Wanted { target: Moment::Latest, ..wanted })
         }

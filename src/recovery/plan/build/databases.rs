@@ -150,7 +150,7 @@ fn server(
     };
     let bin_dir = match &component_context.component.bin_dir {
         Some(dir) => daemon.is_in(Path::new(dir)).then(|| Some(dir.clone())),
-        // A base backup needs its own major version, whichever programs have fetched it.
+        // A base backup needs its own major version, whichever client version took it.
         None if engine.is_base_backup() => daemon.find(major).or_else(recorded),
         None => recorded().or_else(|| daemon.find(major)),
     };

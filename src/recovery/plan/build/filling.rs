@@ -1,4 +1,4 @@
-//! Finds the file systems that a rebuild makes, and for which no snapshot of its plan has the files.
+//! Finds the file systems that a rebuild creates but that no snapshot in the plan has files for.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -17,11 +17,11 @@ use crate::plan::error::PlanError;
 #[derive(Debug, Default)]
 pub struct Empty {
     pub warnings: Vec<String>,
-    /// The number of those that nobody has left out on purpose.
+    /// How many of them were not deliberately excluded.
     pub missing: u64,
 }
 
-/// What the backup that made `snapshot` was asked to take.
+/// The sources and exclusion rules of the backup that made `snapshot`.
 pub fn scope_of(indexed: &IndexedRepository, snapshot: &Snapshot) -> Result<Scope, PlanError> {
     let (_, left_out) = indexed.read_directory(&root_of(snapshot)?).map_err(|error| at(b"", error))?;
     let spared = snapshot.attachments.iter().filter_map(|one| one.details.get(SPARED));
@@ -29,7 +29,8 @@ pub fn scope_of(indexed: &IndexedRepository, snapshot: &Snapshot) -> Result<Scop
     Ok(Scope { sources: snapshot.source_paths(), rules: left_out.rules.unwrap_or_default(), spared })
 }
 
-/// Also notes the missing ones in the step that restores `/`, which is then incomplete.
+/// Finds the file systems that stay empty. Those not deliberately excluded are recorded in the step that restores `/`,
+/// which makes that step incomplete.
 pub fn mark(
     context: &Context<'_>,
     machine: &Machine,

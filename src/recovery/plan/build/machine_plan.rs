@@ -47,13 +47,13 @@ pub struct Machine {
     pub actions: Vec<Action>,
     /// The mount points of the file systems that a rebuild makes.
     pub points: Vec<String>,
-    /// The actions that programs of the rebuilt machine need.
+    /// The ids of the actions that mount /dev, /proc and the like for commands run in the chroot.
     binds: Vec<String>,
     pub disks: Vec<Disk>,
     pub found: BTreeMap<String, DiskFound>,
     pub warnings: Vec<String>,
     pub hardware: Comparison,
-    /// The directories that it showed in a second place.
+    /// The bind mounts of the captured machine.
     pub doubles: Vec<Bind>,
     pub unmounted: Vec<Unmounted>,
 }
@@ -248,7 +248,7 @@ impl Machine {
         Ok(steps)
     }
 
-    /// Makes each step that runs a program of the rebuilt machine wait for /dev and /proc there, unless those wait for it.
+    /// Makes each chroot step depend on the mounts of /dev and /proc, unless those mounts depend on the step.
     pub fn bind_first(&self, steps: &mut [Step]) {
         let is_bind =
             |step: &&Step| matches!(&step.work, Work::Action(action) if self.binds.contains(&action.id));

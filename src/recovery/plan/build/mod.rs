@@ -92,7 +92,8 @@ pub fn build(context: &Context<'_>) -> Result<Plan, PlanError> {
     place(&snapshots, &target, &mut steps, &mut parts);
     for name in &order {
         let component = &file.component[name];
-        // Actions that need trust name the snapshot that they were made from, which is judged when they run.
+        // Actions that need trust refer to the snapshot that they were generated from, whose author is checked when
+        // they run.
         let needs_trust = machine_plan::stage_of(&component.kind).and_then(power_of).is_some();
         let snapshot = own.filter(|_| needs_trust).unwrap_or(&snapshots[&spec_of(file, component)]);
         let mut after: Vec<String> = graph::ends_of(&steps, sandbox::COMPONENT);

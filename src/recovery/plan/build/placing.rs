@@ -1,6 +1,6 @@
 //! Decides where the contents of a snapshot go on a machine that is rebuilt.
 //!
-//! Nothing goes to a file system that has survived, for that has newer data. What the snapshot has under two names is restored
+//! Nothing is restored to a surviving file system, because its data is newer. A bind-mounted directory is restored only
 //! once. A volume that was saved as a disk goes into the new volume.
 
 use std::path::Path;
@@ -79,7 +79,7 @@ fn is_in_place(component: &Component) -> bool {
         && component.to.as_deref().is_none_or(|to| to == "/")
 }
 
-/// The patterns for all that is below `top`, except on the file systems that are mounted at `points`.
+/// Exclude patterns for everything below `top`, except on the file systems that are mounted at `points`.
 fn all_below(top: &str, points: &[String]) -> Vec<String> {
     let inner = || points.iter().map(Path::new).filter(|point| point.starts_with(top));
     let outermost = inner().filter(|point| !inner().any(|other| other != *point && point.starts_with(other)));
@@ -92,7 +92,7 @@ fn all_below(top: &str, points: &[String]) -> Vec<String> {
         .collect()
 }
 
-/// The steps that fill the new volumes which `snapshot` has as disks.
+/// The steps that restore the volumes which `snapshot` contains as disk images.
 pub fn volumes(
     context: &Context<'_>,
     machine: &Machine,

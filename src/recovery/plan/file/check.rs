@@ -1,6 +1,6 @@
-//! Finds the mistakes in a plan file that the schema cannot: mutually exclusive keys and dependency cycles.
+//! Finds the errors in a plan file that the schema cannot: mutually exclusive keys and dependency cycles.
 //!
-//! Only a file without mistakes becomes a [`PlanFile`].
+//! Only a valid file becomes a [`PlanFile`].
 
 use engine::base::order::by_need;
 use engine::filter::doubt;
@@ -13,14 +13,14 @@ use toml::de::DeTable;
 use crate::plan::file::model::PlanFile;
 use crate::plan::file::schema::{FILE, NAME};
 
-/// The most components of one plan.
+/// Maximum components in a plan.
 const COMPONENTS_MAX: usize = 1000;
-/// The most pairs in which one component waits for another; `order` makes each wait for all before it.
+/// Maximum dependency edges between components; `order` adds one for every earlier member of the group.
 const WAITS_MAX: usize = 50_000;
-/// The most patterns or names that one component leaves out.
+/// Maximum `exclude` entries per component.
 const EXCLUDED_MAX: usize = 10_000;
 
-/// Parses a plan file, or returns all of its mistakes in line order.
+/// Parses a plan file, or returns all validation errors in line order.
 pub fn check(source: &str) -> Result<PlanFile, Vec<Mistake>> {
     let (document, mut mistakes) = parse(source, FILE);
     let file = document.get_ref();
@@ -56,7 +56,7 @@ pub fn check(source: &str) -> Result<PlanFile, Vec<Mistake>> {
     finish(source, mistakes)
 }
 
-/// The warnings about a plan file that has no mistakes.
+/// The warnings for a valid plan file.
 pub fn warnings(source: &str) -> Vec<Mistake> {
     let (document, mut warnings) = parse(source, FILE);
     for (_, table) in named(document.get_ref(), "component") {

@@ -27,7 +27,7 @@ pub enum Table {
     Verify(String, usize),
 }
 
-/// What a plan file has besides its values. Comments are given without `#`, and may contain anything.
+/// The comments and component order of a plan file. Comments are given without `#`, and may contain anything.
 #[derive(Clone, Debug, Default)]
 pub struct Layout {
     pub head: String,
@@ -42,7 +42,7 @@ pub struct Layout {
 
 type Keys = Vec<(&'static str, Option<String>)>;
 
-/// The printed fields of a struct, in this order; those after the semicolon are no keys of its table.
+/// The printed fields of a struct, in this order; those after the semicolon are not printed.
 macro_rules! keys {
     ($value:expr => $kind:ident { $($key:ident),* $(; $($other:ident),*)? }) => {{
         let $kind { $($key,)* $($($other: _,)*)? } = $value;
@@ -127,9 +127,9 @@ pub fn quoted(text: &str) -> String {
     format!("\"{}\"", text.chars().map(escaped).collect::<String>())
 }
 
-/// A value of a key.
+/// A value that can be written as TOML.
 trait Value {
-    /// How a value that `toml` leaves out is written where it cannot be left out.
+    /// The text for an empty value that must be written explicitly.
     const EMPTY: &str = "[]";
 
     /// `None` if the key is left out.

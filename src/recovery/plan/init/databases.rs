@@ -58,7 +58,7 @@ pub fn is_loaded_in_rebuild(dump: &Attachment) -> bool {
     is_file || Resident::of(dump, "/").is_some()
 }
 
-/// The options with which `database restore` loads one of the others there.
+/// The options with which `database restore` loads `dump` after the rebuilt machine has booted.
 pub fn options_after_rebuild(dump: &Attachment) -> String {
     match resident::directory(dump).filter(|_| dump.engine().is_some_and(Engine::is_base_backup)) {
         _ if has_window(dump) => "--at latest --replace".into(),

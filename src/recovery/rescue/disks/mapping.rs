@@ -1,4 +1,4 @@
-//! Decides which new disk takes the place of which old one, and reads what the user says about cards.
+//! Maps old disks and network interfaces to their replacements.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ use crate::plan::file::model::{DiskFile, DiskName, InterfaceFile};
 use crate::plan::init::is_own;
 use crate::rescue::error::RescueError;
 
-/// Stands for the disks that the user picks from a list.
+/// The value that lets the user pick the disks from a list.
 pub const ASK: &str = "ask";
 
 /// The disks that belong to the machine; those with `/` come first.
@@ -33,7 +33,7 @@ pub fn own(state: &SystemState) -> Vec<(&Device, &Disk)> {
     disks
 }
 
-/// Reads `[OLD=]NEW`, and spells it so that it means the same in any directory.
+/// Parses `[OLD=]NEW` and normalises it, so that it does not depend on the working directory.
 pub fn spell(typed: &str) -> Result<String, String> {
     if typed == ASK {
         return Ok(ASK.into());
@@ -58,7 +58,7 @@ fn split(typed: &str) -> (Option<&str>, &str) {
     }
 }
 
-/// The mapping for `named` disks as `spell` has them. Those without `OLD=` replace the other old ones in their order.
+/// The mapping for `named` disks, in normalised form. Those without `OLD=` replace the remaining old disks in order.
 pub fn of(
     state: &SystemState,
     named: &[String],
@@ -87,7 +87,7 @@ pub fn of(
     Ok(mapped)
 }
 
-/// Reads `OLD=NEW`, where the new card is a hardware address, or the name of one of those `here`.
+/// Parses `OLD=NEW`, where `NEW` is a MAC address or the name of an interface in `here`.
 pub fn card(state: &SystemState, typed: &str, here: &[Card]) -> Result<InterfaceFile, RescueError> {
     let (old, new) = typed.split_once('=').unwrap_or((typed, ""));
     let had = state.network.interfaces.iter().filter(|one| one.card_address().is_some());

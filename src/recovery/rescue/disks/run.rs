@@ -23,7 +23,7 @@ const ATTEMPTS: u32 = 2;
 pub enum End {
     /// The machine is on its disks; the findings of its jobs say what it lacks.
     Built,
-    /// A step has failed without which it cannot start. The run can be continued.
+    /// A step that the machine needs to boot has failed. The run can be continued.
     Failed(String),
     /// A step needs a person. The run can be continued.
     Waiting(String),
@@ -89,7 +89,7 @@ fn open<'p>(
     steps.map(|(step, known)| (step, known.why.clone().unwrap_or_default())).collect::<Vec<_>>().into_iter()
 }
 
-/// `lacks` has the steps that were given up, with their reasons.
+/// Adds the results of the file and disk steps to `jobs`. `lacks` lists the abandoned steps, with the reasons.
 fn note_files(
     original: &Original<'_>,
     (plan, record): (&Plan, &RunRecord),

@@ -57,7 +57,8 @@ impl Project {
         Some(name)
     }
 
-    /// The calls that precede the files. The images come first: without them, nothing is stopped.
+    /// The commands that run before the files are restored. Images are fetched first, so nothing is stopped if that
+    /// fails.
     fn preparing(&self, steps: &Steps<'_>) -> Vec<CommandLine> {
         let mut calls = Vec::new();
         if self.runtime.is_some() && self.start == Start::Replace {
@@ -81,7 +82,7 @@ impl Project {
         calls
     }
 
-    /// The data directories that are made anew, because the files of the snapshot do not have them.
+    /// The data directories that are recreated, because the snapshot has no usable file copy of them.
     fn replaced_servers(&self) -> Vec<String> {
         let dumped = self.record.dumped.iter().filter(|_| self.start == Start::Replace);
         let dumped = dumped.filter(|(_, top)| !self.places.has_server(&top.path));
@@ -143,7 +144,7 @@ impl Project {
         added: &mut Vec<(String, Component)>,
     ) {
         let (record, is_new) = (&self.record, self.start != Start::Leave);
-        // A rescue goes on after a failed step, so each step that starts a container looks at it first.
+        // A rescue goes on after a failed step, so each step that starts a container verifies it first.
         let expecting = |one: &Container| if is_new { steps.expecting(one) } else { Vec::new() };
         if is_new {
             // `--replace` has fetched the images before it stopped anything.
@@ -183,8 +184,8 @@ impl Project {
         added.push((format!("project{suffix}"), steps.component("up", title, calls, loads)));
     }
 
-    /// The call that compares the open variables of `container` with those that it had. Plans are shown and stored, so
-    /// it names each value by a digest.
+    /// The call that compares the variables that the compose file leaves open in `container` with their recorded
+    /// values. Plans are shown and stored, so it names each value by a digest.
     fn expecting_variables(&self, container: &Container) -> Option<Vec<String>> {
         let digest = |name: &String| {
             let line = format!("{name}={}\n", container.environment.get(name)?.expose()?);

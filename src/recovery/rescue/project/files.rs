@@ -30,7 +30,8 @@ pub struct Places {
     sharing: Sharing,
     /// The directories with the project's own data.
     pub own: Vec<PathBuf>,
-    /// The data directories of dumped servers that the snapshot has as files, and whether those are of one instant.
+    /// The data directories of dumped servers that the snapshot has as files, and whether those are a point-in-time
+    /// copy.
     servers: (Vec<PathBuf>, bool),
     has_data: bool,
     /// The project's directory, and its entry in the snapshot.
@@ -41,12 +42,13 @@ struct VolumePlace {
     path: PathBuf,
     /// False if the files are not restored.
     is_filled: bool,
-    /// True if they wait there for the container that gets them.
+    /// True if the files are staged there until their container exists.
     is_staged: bool,
 }
 
 impl Places {
-    /// `store` is where the runtime keeps volumes, if it answers; `kept` are the containers that it has and keeps.
+    /// `store` is the runtime's volume directory, if the runtime responds; `kept` are the existing containers that are
+    /// reused.
     pub fn find(
         context: &Context<'_>,
         record: &Record,
@@ -117,13 +119,13 @@ impl Places {
         Ok(&self.sharing.spared)
     }
 
-    /// The patterns for the spared folders that lie below any of `tops`.
+    /// The patterns for the preserved folders that lie below any of `tops`.
     fn spared_below(&self, tops: &[PathBuf]) -> Vec<String> {
         let is_below = |path: &&PathBuf| tops.iter().any(|top| path.starts_with(top));
         outermost(self.sharing.spared.iter().filter(is_below).cloned()).iter().map(literal_pattern).collect()
     }
 
-    /// Whether the file `path` of this machine lies in one of the project's folders `tops`, and is not spared.
+    /// Whether the file `path` of this machine lies in one of the project's folders `tops`, and is not preserved.
     pub fn has_file(&self, record: &Record, tops: &[PathBuf], path: &Path) -> bool {
         let in_snapshot = |top: &PathBuf| Some(top.join(path.strip_prefix(self.place_of(record, top)).ok()?));
         tops.iter().filter_map(in_snapshot).any(|path| !self.sharing.spares(&path))
@@ -138,7 +140,7 @@ impl Places {
         self.servers.1 && self.servers.0.iter().any(|own| own == path)
     }
 
-    /// Each volume that has files, with their old and their new place.
+    /// Each volume that has files, with its old and new location.
     fn moves<'p>(
         &'p self,
         record: &'p Record,
@@ -150,7 +152,7 @@ impl Places {
             .filter_map(|(saved, place)| Some((saved, saved.top.as_ref()?, place)))
     }
 
-    /// Where this machine gets what the old one had at `path`.
+    /// Maps `path` on the old machine to its destination on this one.
     pub fn place_of(&self, record: &Record, path: &Path) -> PathBuf {
         let moved = |(_, top, place): (_, &Top, &VolumePlace)| {
             Some(place.path.join(path.strip_prefix(&top.path).ok()?))
@@ -174,7 +176,7 @@ impl Places {
             .collect()
     }
 
-    /// Takes the project out of the files of its snapshot; returns the component of the others.
+    /// Excludes the project's paths from its snapshot's files component, and returns that component's name.
     pub fn spare(&self, file: &mut PlanFile, suffix: &str) -> Vec<String> {
         let name = format!("files{suffix}");
         let Some(files) = file.component.get_mut(&name) else { return Vec::new() };
@@ -182,8 +184,8 @@ impl Places {
         vec![name]
     }
 
-    /// Restores the project's files after the component `first`: by the numbers of their owners, which are those of the
-    /// containers, and each volume to where it is now. Returns the components after which all files are there.
+    /// Restores the project's files after the component `first`, with numeric owners (the ids that the containers use),
+    /// and each volume to its new location. Returns the components after which all files are there.
     pub fn add(
         &self,
         record: &Record,
@@ -284,8 +286,8 @@ impl Places {
         calls
     }
 
-    /// The call that gives the project's directory back to its owner, whose account may have another number here. What
-    /// containers mount keeps its numbers, and so do the data `inner` of other projects.
+    /// The call that restores the owner of the project's directory, whose uid may differ here. Container mounts and
+    /// other projects' data (`inner`) keep their numeric owners.
     pub fn giving_back(&self, record: &Record, inner: &[PathBuf]) -> Option<Vec<String>> {
         let (path, entry) = self.directory.as_ref().filter(|(_, entry)| entry.uid != 0)?;
         let kept = record.mounted().chain(inner.iter().chain(&self.sharing.spared).cloned());
@@ -322,7 +324,7 @@ fn is_empty(path: &Path) -> bool {
 
 fn leave_out(files: &mut Component, path: &Path) {
     files.exclude.push(literal_pattern(path));
-    // No paths would mean all of them.
+    // An empty list would select everything.
     if files.paths.iter().any(|own| !own.0.starts_with(path)) {
         files.paths.retain(|own| !own.0.starts_with(path));
     }

@@ -1,7 +1,7 @@
-//! Tells a project's own data from what it shares, so that `--replace` loses nothing of anybody else's.
+//! Separates a project's own data from shared data, so that `--replace` never destroys data of others.
 //!
-//! A folder is cleared of newer files only if it is known to be the project's: a volume, a mount in a directory that the
-//! project has to itself, or the place of its database. One that others write to stays as it is, also inside those.
+//! A folder is cleared of newer files only if it is known to be the project's: a volume, a mount in a directory that
+//! the project has to itself, or its database directory. A folder that others write to is preserved, even inside those.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ pub struct Sharing {
     pub cleared: Vec<PathBuf>,
     /// These stay as they are.
     pub spared: BTreeSet<PathBuf>,
-    /// These are restored, even if they lie in a folder that is spared.
+    /// These are restored, even inside a preserved folder.
     pub needed: BTreeSet<PathBuf>,
 }
 
@@ -29,7 +29,7 @@ struct Neighbours<'c> {
 
 impl<'c> Neighbours<'c> {
     fn among(all: &'c [Container], record: &Record) -> Self {
-        // One that was run by hand and has ended, as to look into a volume, uses nothing any more.
+        // Ignore containers that were run manually, for example to inspect a volume, and have exited.
         let counts = |one: &&Container| match one.labels.get(PROJECT) {
             Some(name) => *name != record.name,
             None => one.is_running || !["", "no"].contains(&one.restart.as_str()),
@@ -47,8 +47,9 @@ impl<'c> Neighbours<'c> {
 }
 
 impl Sharing {
-    /// `own` are the folders that may hold the project's own data, and `all` are this machine's containers. A folder for
-    /// which `has_files` is false has nothing to spare. Fails if a database cannot go back without harm to others.
+    /// `own` are the folders that may hold the project's own data, and `all` are this machine's containers. A folder
+    /// for which `has_files` is false has nothing to preserve. Fails if a database cannot be rolled back without
+    /// affecting others.
     pub fn find(
         record: &Record,
         own: &[PathBuf],
@@ -80,7 +81,7 @@ impl Sharing {
             } else if record.is_common(path) || owner.is_some_and(|owner| *owner != record.name) {
                 true
             } else if cleared.iter().chain(private).any(|own| path.starts_with(own)) {
-                // A file manager that is given a folder above does not make this one shared.
+                // A container that mounts a parent folder, such as a file manager, does not make this one shared.
                 theirs().any(|other| other == path)
             } else {
                 !written.iter().any(|own| path.starts_with(own))
@@ -95,7 +96,7 @@ impl Sharing {
         let spared = used.iter().filter(|path| is_shared(path)).chain(inside);
         let spared: BTreeSet<PathBuf> = spared.filter(|path| has_files(path)).cloned().collect();
         cleared.retain(|path| !spared.contains(path));
-        // A database may have a mount of its own in a folder that is spared.
+        // A database may have a mount of its own in a preserved folder.
         let is_left = |path: &&PathBuf| own.iter().any(|own| spared.contains(own) && path.starts_with(own));
         cleared.extend(databases.iter().filter(is_left).filter(|path| has_files(path)).cloned());
         let needed = used.difference(&spared).cloned().chain(record.files()).collect();

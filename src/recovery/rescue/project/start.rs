@@ -1,7 +1,8 @@
-//! Decides what a rescue may do to a project, from what this machine has of it.
+//! Decides what a rescue may do to a project, based on its state on this machine.
 //!
 //! Old files beside a newer database, or the reverse, are worse than either. So a project that has data here is either
-//! replaced whole, on request, or left alone. A mark in the state directory tells a rescue's own work from such data.
+//! replaced whole, on request, or left alone. A marker file in the state directory distinguishes a rescue's own writes
+//! from such data.
 
 use std::path::{Path, PathBuf};
 
@@ -54,7 +55,7 @@ impl Mark {
         format!("{} {word}", self.snapshot)
     }
 
-    /// The call after which a repeated rescue does `next`.
+    /// The call that writes the marker, so that a repeated rescue continues in mode `next`.
     pub fn call(&self, next: Start) -> Vec<String> {
         words(["mark", &self.file.to_string_lossy(), &self.text(next)])
     }
@@ -90,7 +91,7 @@ impl Start {
         match marked {
             _ if !is_here => Start::Fill,
             _ if replaces => Start::Replace,
-            // Somebody has started it since the rescue broke off.
+            // Somebody has started it since the rescue was interrupted.
             Some(Start::Fill) if serves => Start::Leave,
             Some(Start::Replace) if serves => Start::Refuse,
             marked => marked.unwrap_or(Start::Refuse),

@@ -12,7 +12,7 @@ use machine::model::containers::Container;
 use crate::plan::file::model::Component;
 
 const SCRIPT: &str = include_str!("steps.sh");
-/// The id of the action that has a database server read its files.
+/// The id of the action in which a database server reads all its data files, to check them.
 pub const EXAMINE: &str = "examine";
 
 /// How this machine gets an image.
@@ -36,7 +36,7 @@ struct Image<'r> {
 pub struct Steps<'r> {
     record: &'r Record,
     runtime: Runtime,
-    /// The call of compose; without one, the containers that exist are started.
+    /// The compose command; without one, the existing containers are started.
     compose: Option<Vec<String>>,
     /// What precedes the name of each container.
     stem: &'r str,
@@ -44,7 +44,7 @@ pub struct Steps<'r> {
 }
 
 impl<'r> Steps<'r> {
-    /// With `is_awaited`, the runtime is not installed yet.
+    /// The last argument is true if the runtime is not installed yet.
     pub fn new(
         record: &'r Record,
         runtime: Runtime,
@@ -136,7 +136,7 @@ impl<'r> Steps<'r> {
     fn up<'c>(&self, option: &str, containers: impl Iterator<Item = &'c Container>) -> Option<CommandLine> {
         let services: Vec<&str> = containers.map(Container::service).collect();
         let count = |name: &str| services.iter().filter(|other| **other == name).count();
-        // A copy has one container of each service.
+        // A drill's copy has one container per service.
         let several = services.iter().filter(|name| count(name) > 1 && self.stem.is_empty());
         let scales: BTreeSet<String> =
             several.map(|name| format!("--scale={name}={}", count(name))).collect();
@@ -177,23 +177,24 @@ impl<'r> Steps<'r> {
         self.call(["serve", &self.name_of(container), engine])
     }
 
-    /// Starts what ran, and waits until all of that stays up and is healthy.
+    /// Starts the containers that ran at backup time, and waits until they are stable and healthy.
     pub fn starting(&self) -> Vec<CommandLine> {
         let names = || self.record.wanted().map(|one| self.name_of(one));
         let start = self.up("-d", self.record.wanted());
         let start = start.unwrap_or_else(|| self.call(words(["start"]).into_iter().chain(names())));
-        // One that did not run may be a task that ends.
+        // A container that was not running may be a one-shot task.
         let marked = self
             .record
             .wanted()
             .map(|one| format!("{}{}", if one.is_running { "" } else { "?" }, self.name_of(one)));
-        // A copy cannot reach the other projects of a shared network, and a service may look for them for long before it ends.
+        // A drill's copy cannot reach other projects on a shared network, and a service may retry for a long time
+        // before it exits.
         let seconds = if self.stem.is_empty() || self.record.networks.is_empty() { "5" } else { "30" };
         vec![start, self.call(words(["stay_up", seconds]).into_iter().chain(marked))]
     }
 }
 
-/// The digest of `image` from the registry that its name has, for it may be known to several.
+/// The digest of `image` from the registry in its name; it may have digests from several.
 fn digest_for(image: &SavedImage) -> &str {
     if image.name.contains('@') {
         return &image.name;

@@ -45,7 +45,7 @@ impl Done {
         Self::Succeeded { output: output.into(), status: None, by: None }
     }
 
-    /// A success on somebody's word.
+    /// A success that a person or a timeout decided.
     pub fn decided(output: impl Into<Value>, by: &str) -> Self {
         Self::Succeeded { output: output.into(), status: None, by: Some(by.to_owned()) }
     }
@@ -171,8 +171,8 @@ impl Engine<'_> {
         invocation = invocation.variable(program::RUN_VARIABLE, run).variable(program::STEP_VARIABLE, path);
         invocation.output_max_bytes = Some(DOCUMENT_MAX_BYTES);
         let prepared = Prepared { invocation, stdin: None, secrets: Vec::new() };
-        // The statuses for "partial", "late" and "degraded" are reported, but must not stop a recovery.
-        // Nor must what `recover` has found lost for good.
+        // The statuses for "partial", "late" and "degraded" are reported, but must not stop a recovery. Neither must
+        // permanent data loss that `recover` reports.
         let passing: &[_] =
             if matches!(step.action, Action::Recover(_)) { &[0, 4, 6] } else { &[0, 3, 5, 6] };
         let done = self.command(step, &prepared, passing, OutputForm::Text);

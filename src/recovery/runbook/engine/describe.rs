@@ -84,7 +84,7 @@ fn with_names(command: &str, names: &[Template], text: Fill<'_>) -> Result<Vec<S
     Ok(words)
 }
 
-/// The `rescue` command line or, in a drill, the `drill` command line that rehearses it.
+/// The `rescue` command line or, in a drill, the equivalent `drill` command line.
 fn rescue_words(rescue: &Rescue, is_drill: bool, text: Fill<'_>) -> Result<Vec<String>, String> {
     let mut words = with_names(if is_drill { "drill" } else { "rescue" }, &rescue.names, text)?;
     words.extend(rescue.trusted.then(|| "--trusted".to_owned()));
@@ -105,7 +105,7 @@ fn database_words(database: &Database, is_drill: bool, text: Fill<'_>) -> Result
     }
     let at = database.at.as_ref().map(text).transpose()?.filter(|at| !at.is_empty());
     for name in &database.only {
-        // A cluster is recovered whole, so a runbook for both cases leaves the name empty.
+        // Point-in-time recovery restores the whole cluster, so an empty database name is ignored when `at` is set.
         let name = Some(text(name)?).filter(|name| at.is_none() || !name.is_empty());
         words.extend(name.map(|name| format!("--only={name}")));
     }

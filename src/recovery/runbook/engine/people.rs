@@ -16,8 +16,8 @@ use crate::runbook::services::{Delivery, Message, OpenQuestion};
 use crate::runbook::state::{Asked, between};
 
 impl Engine<'_> {
-    /// Asks the step's question, unless already asked, and waits for the answer. If the message reached
-    /// nobody (`is_unheard`), escalates at once.
+    /// Asks the step's question, unless already asked, and waits for the answer. If the message reached nobody,
+    /// escalates at once.
     pub fn people(
         &self,
         scope: &Scope<'_>,

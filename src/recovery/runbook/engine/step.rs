@@ -168,7 +168,7 @@ impl Engine<'_> {
         }
     }
 
-    /// Marks a step as done, on the word of a person or its check. A person may supply the output.
+    /// Marks a step as done because a person or the step's check confirmed it. A person may supply the output.
     fn mark_done(&self, path: &str, how: &str, told: Option<&Answer>) -> Result<Flow, RunbookError> {
         self.log.write(Record::Settled { step: path.to_owned(), done: true, how: how.to_owned() })?;
         let output = told.and_then(|told| told.value.clone()).map_or(Value::Null, Value::from);

@@ -3,11 +3,11 @@
 //! The template engine recurses once for each operator and each `{% … %}` tag, and has no limit of its own
 //! on either: a long chain of them would overflow the stack.
 
-/// The most names, numbers, texts and signs in one expression.
+/// Maximum tokens in one expression.
 const TOKENS_MAX: usize = 500;
 /// The deepest nesting of brackets in one expression.
 const DEPTH_MAX: usize = 20;
-/// The most `{% … %}` tags in one template.
+/// Maximum `{% … %}` tags in one template.
 const TAGS_MAX: usize = 100;
 
 pub fn check_condition(text: &str) -> Result<(), String> {
@@ -58,7 +58,7 @@ fn expression<'t>(text: &'t str, end: Option<&str>) -> Result<&'t str, String> {
     Ok(rest)
 }
 
-/// What follows the closing `quote` of a text.
+/// The text after the closing `quote` of a string literal.
 fn behind_text(text: &str, quote: char) -> &str {
     let mut chars = text.chars();
     while let Some(c) = chars.next().filter(|c| *c != quote) {

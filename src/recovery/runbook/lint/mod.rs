@@ -1,4 +1,4 @@
-//! Finds semantic mistakes in runbooks, before they cause trouble in an emergency.
+//! Finds semantic errors in runbooks, before they cause trouble in an emergency.
 
 mod names;
 mod secrets;
@@ -22,7 +22,7 @@ pub struct Context {
     pub recipients: Option<BTreeSet<String>>,
 }
 
-/// Parses `source` as the runbook `name`, and returns it with all its mistakes in line order.
+/// Parses `source` as the runbook `name`, and returns it with all its diagnostics in line order.
 pub fn lint(name: &str, source: &str, context: &Context) -> (Runbook, Vec<Mistake>) {
     let (runbook, mut findings) = read::read(name, source);
     let steps = runbook.all_steps();

@@ -97,7 +97,7 @@ pub struct Notify {
 pub struct Asking {
     /// Who may answer; empty means anybody.
     pub who: Vec<Template>,
-    /// Recipients who are told that an answer is needed.
+    /// Recipients who are notified that an answer is needed.
     pub notify: Vec<Template>,
     /// The step to run if no answer arrives in time. The timeout then restarts.
     pub escalate: Option<Named<()>>,
@@ -266,7 +266,7 @@ pub struct Restore {
 
 #[derive(Clone, Debug)]
 pub struct Recover {
-    /// What was forgotten until this time stays so.
+    /// Snapshots forgotten up to this time stay forgotten.
     pub as_of: Option<Template>,
 }
 
@@ -298,7 +298,7 @@ pub struct Database {
     /// The name under which the one chosen database is loaded.
     pub rename: Option<Template>,
     pub tables: Vec<Template>,
-    /// Put a load with known errors in place.
+    /// Keep the loaded database even if the load had known errors.
     pub accept: bool,
     /// The destination server or file; defaults to the original.
     pub to: Option<Template>,

@@ -1,7 +1,7 @@
-//! Parses a runbook, and finds every mistake in its syntax.
+//! Parses a runbook, and finds every syntax error.
 //!
-//! Parsing continues after a mistake, so that all of them are reported at once. `lint` finds other mistakes,
-//! such as missing names, cycles and unencrypted secrets.
+//! Parsing continues after an error, so that all of them are reported at once. `lint` finds other errors, such as
+//! missing names, cycles and unencrypted secrets.
 
 mod reader;
 mod step;
@@ -23,15 +23,15 @@ use crate::runbook::schema::FILE;
 
 /// Maximum size of a runbook file, in bytes.
 pub const FILE_MAX_BYTES: u64 = 1 << 20;
-/// The most steps of one runbook, with those inside `parallel` steps.
+/// Maximum steps in one runbook, including those inside `parallel` steps.
 const STEPS_MAX: usize = 1000;
 
-/// Parses every runbook in `texts`, keyed by name, ignoring mistakes.
+/// Parses every runbook in `texts`, keyed by name, ignoring errors.
 pub fn read_all(texts: &BTreeMap<String, String>) -> BTreeMap<String, Runbook> {
     texts.iter().map(|(name, text)| (name.clone(), read(name, text).0)).collect()
 }
 
-/// Parses as much of `source` as possible, and returns the runbook with its mistakes.
+/// Parses as much of `source` as possible, and returns the runbook with its diagnostics.
 pub fn read(name: &str, source: &str) -> (Runbook, Vec<Mistake>) {
     let (document, mut mistakes) = parse(source, FILE);
     let file = Table { table: document.get_ref(), span: 0..0, what: "the runbook".into() };
@@ -70,7 +70,7 @@ fn templates(table: &Table<'_, '_>, key: &'static str, mistakes: &mut Vec<Mistak
     entries.filter_map(|(key, value)| named(key, entry_template(value)?, mistakes)).collect()
 }
 
-/// Pairs `value` with the name `key`, or reports a mistake if expressions cannot use that name.
+/// Pairs `value` with the name `key`, or reports an error if expressions cannot use that name.
 fn named<T>(key: &Key<'_>, value: T, mistakes: &mut Vec<Mistake>) -> Option<Named<T>> {
     let name = key.get_ref().to_string();
     if is_name(&name) {

@@ -24,7 +24,7 @@ const EVERY: Duration = Duration::from_secs(5);
 
 type Mistakes<'m> = &'m mut Vec<Mistake>;
 
-/// Parses the `[[step]]` tables in `around`. `phase` is the default for the first step.
+/// Parses the `[[step]]` tables in `parent`. `phase` is the default for the first step.
 pub fn steps(parent: &Table<'_, '_>, mut phase: Phase, depth: u32, mistakes: Mistakes<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
     for (table, span) in listed(parent.get("step")) {

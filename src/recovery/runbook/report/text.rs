@@ -118,7 +118,7 @@ pub fn document(report: &Report) -> Document {
     document
 }
 
-/// The head of the page: the verdict, where the time went, and the recovery against its objective.
+/// The top of the page: the verdict, a breakdown of the time, and the recovery time compared with the RTO.
 fn at_a_glance(report: &Report, document: &mut Document) {
     let is_short = report.recovered_seconds.is_none() && was_needed(report);
     let (tone, headline) = match report.end {
@@ -149,7 +149,7 @@ fn at_a_glance(report: &Report, document: &mut Document) {
     }
 }
 
-/// After a false alarm, `when` skips every recovery step, and there is no recovery to judge.
+/// After a false alarm, `when` skips every recovery step, and there is no recovery to evaluate.
 fn was_needed(report: &Report) -> bool {
     report.steps.iter().any(|one| one.phase == "recovery" && one.was_due)
 }

@@ -1,4 +1,4 @@
-//! Looks at what a place holds, and refuses one that must not be written.
+//! Inspects the target directories, and refuses those that must not be written to.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -25,9 +25,9 @@ use crate::cluster::{PLACE, TAR};
 use crate::error::{LoadError, cannot};
 use crate::manifest::layout::UNSAVED;
 
-/// The first number that `initdb` gives to nothing.
+/// The lowest OID of a user's object; `initdb` assigns only lower ones.
 const FIRST_OWN_OID: u64 = 16384;
-/// How long the server of a killed attempt may take to notice.
+/// How long the server of a killed attempt may take to exit.
 const ENDING: Duration = Duration::from_secs(60);
 
 /// The process of a server that runs in `dir`, or keeps data there.
@@ -89,7 +89,7 @@ impl Site<'_> {
     pub(super) fn take_over_attempt(&mut self) -> Result<(), LoadError> {
         self.take_lock()?;
         let dir = &self.data.dir;
-        // Earlier releases have worked here; a server that somebody has started there makes it theirs.
+        // Earlier releases staged here. Leave the directory alone if a user has started a server in it.
         let earlier = dir.join(".lifeboat-restore");
         let is_left = !earlier.join("postmaster.opts").exists() || earlier.join("lifeboat-recovery").exists();
         let own = self.data.stages().into_iter().chain(is_left.then(|| earlier.clone()));
@@ -145,7 +145,7 @@ impl Site<'_> {
         }
     }
 
-    /// The entries of the data directory that are replaced; a mount point for the log stays.
+    /// The entries of the data directory that are replaced; a mount point for the WAL stays.
     pub fn old_contents(&self) -> Vec<std::ffi::OsString> {
         let mut contents = self.data.contents();
         contents.retain(|name| name != LOG || !is_mount_point(&self.data.dir.join(LOG)));
@@ -196,7 +196,7 @@ impl Site<'_> {
         }
     }
 
-    /// Fails if a server was started in any place since it was claimed.
+    /// Fails if a server was started in any target directory since it was claimed.
     pub fn expect_stopped(&self) -> Result<(), LoadError> {
         let mut occupied = self.places().filter(|place| !place.is_direct() && !place.contents().is_empty());
         occupied.find_map(|place| Some(running(&place.dir, server_in(&place.dir)?))).map_or(Ok(()), Err)
@@ -224,7 +224,7 @@ impl Site<'_> {
         Ok(())
     }
 
-    /// Checks a place outside the data directory.
+    /// Checks a directory outside the data directory.
     pub(super) fn admit_apart(&self, place: &Place, supply: &Supply<'_>) -> Result<(), LoadError> {
         let dir = &place.dir;
         self.admit(&place.only.iter().fold(dir.clone(), |dir, only| dir.join(only)), supply)?;
@@ -236,7 +236,7 @@ impl Site<'_> {
         }
         let is_linked = self.old_links.values().any(|old| old == dir) || dir.starts_with(&self.data.dir);
         let is_log = place.only.is_some() || exists(&dir.join("archive_status")) || self.is_unfinished();
-        // What has outlived the data directory is the original's too.
+        // Directories that survived the loss of the data directory belong to the original too.
         let is_left = self.is_in_place
             && (!self.is_delta() || !self.has_cluster() || self.is_unused() || self.is_unfinished());
         let is_allowed = matches!(self.recovery.occupant, Occupant::SetAside | Occupant::Overwrite);

@@ -1,7 +1,8 @@
-//! Decides where the log and each tablespace go.
+//! Decides where the WAL and each tablespace go.
 //!
-//! A cluster that goes into its original data directory gets all its original places. Any other holds its
-//! tablespaces and its log inside its data directory, unless they are mapped, and never gets a place of the original.
+//! A cluster that goes into its original data directory gets all its original locations. Any other keeps its
+//! tablespaces and its WAL inside its data directory, unless they are mapped, and never uses a directory of the
+//! original.
 
 use std::path::{Path, PathBuf};
 
@@ -28,7 +29,7 @@ impl Site<'_> {
         }
     }
 
-    /// A location may be that of a tablespace which the log creates, but a name must be known.
+    /// A location may be that of a tablespace which the WAL creates, but a name must be known.
     pub(super) fn expect_known_names(&self) -> Result<(), LoadError> {
         let known: Vec<&str> =
             self.layout.tablespaces.iter().map(|space| space.name.as_str()).chain([LOG]).collect();
@@ -42,7 +43,7 @@ impl Site<'_> {
         }
     }
 
-    /// Where the place with one of these `names` is mapped to.
+    /// Where the directory with one of these `names` is mapped to.
     fn mapped(&self, names: [Option<&Path>; 2]) -> Option<Home> {
         let (_, to) = self.recovery.map.iter().find(|(from, _)| names.contains(&Some(Path::new(from))))?;
         let link =
@@ -61,7 +62,7 @@ impl Site<'_> {
         if is_mount_point(&own) {
             return Some((Place::new(own, None), None));
         }
-        // The administrator may have moved the log since, and `pg_basebackup` does not tell where it was.
+        // The administrator may have moved the WAL since, and `pg_basebackup` does not report where it was.
         let present = self
             .old_links
             .get(Path::new(LOG))
@@ -74,7 +75,7 @@ impl Site<'_> {
             .map(|home| (Place::new(home.dir, None), Some(home.link)))
     }
 
-    /// Returns the tablespace's place, if that lies outside the data directory and is new.
+    /// Returns the tablespace's directory, if that lies outside the data directory and is new.
     pub(super) fn choose_home(
         &mut self,
         oid: u32,
@@ -97,7 +98,7 @@ impl Site<'_> {
             .unwrap_or(own);
         let place = Place::new(home.dir.clone(), Some(self.layout.version_directory.clone()));
         let is_new = !home.dir.starts_with(&self.data.dir) && !self.apart.contains_key(&home.dir);
-        // The log may drop a tablespace, and create another in its location.
+        // The WAL may drop a tablespace, and create another in its location.
         let is_shared = self.homes.values().any(|other| other.dir == home.dir) && name.is_some();
         if is_shared
             || self.log.as_ref().is_some_and(|(log, _)| log.dir == home.dir)

@@ -1,4 +1,5 @@
-//! Findings of damage that parity or a spare can mend. They count as damage until the object is written back.
+//! Findings of damage that is repairable from parity or a redundant copy. They count as damage until the object is
+//! written back.
 
 use crate::maintain::check::report::{CheckReport, Finding, Findings, NO_LOSS, Severity};
 use crate::maintain::sides::mend::MendReport;
@@ -36,7 +37,7 @@ impl CheckReport {
         mendable(&self.findings)
     }
 
-    /// Takes in what was `done` after the check: mended objects become warnings, and new damage is added.
+    /// Applies the repairs `done` after the check: repaired objects become warnings, and new damage is added.
     pub fn mark_mended(&mut self, done: &MendReport) {
         let mut new = Findings::default();
         let is_new = |key: &&Key| self.findings.iter().all(|one| one.object != key.as_str());

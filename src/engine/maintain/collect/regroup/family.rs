@@ -10,13 +10,13 @@ use crate::pack::grouping::Grouping;
 
 const WINDOW_BYTES: usize = 24;
 const SKETCH_HASHES: usize = 32;
-/// A chunk joins the family with which it shares this many hashes.
+/// A chunk joins the cluster with which it shares this many hashes.
 const SHARED_MIN: usize = 4;
-/// Whoever restores one version decompresses all that lie beside it.
+/// Restoring one version decompresses all the others in its block.
 const MEMBERS_MAX: usize = 10;
 /// With this many, another member is not worth rewriting the others.
 const MEMBERS_CLOSED: usize = 7;
-/// Families share a block until it has this size.
+/// Clusters share a block until it has this size.
 const BLOCK_MIN_BYTES: usize = 512 << 10;
 
 #[derive(Clone, Debug, Default)]
@@ -42,8 +42,8 @@ impl Sketch {
     }
 }
 
-/// The numbers of the chunks that began a family, and a branch of it. Data that resembles itself everywhere makes
-/// one large family, in whose branches the true versions still meet.
+/// The indices of the chunks that started a cluster and a branch of it. Highly self-similar data forms one large
+/// cluster; its branches still keep true versions together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Kin {
     pub family: u32,
@@ -76,7 +76,7 @@ impl Families {
     }
 }
 
-/// Cuts `families` into blocks. A large family gives several of about equal length.
+/// Splits `clusters` into blocks. A large cluster gives several of about equal length.
 pub fn blocks<'a, T: Copy + 'a>(
     families: impl Iterator<Item = &'a [T]>,
     bytes_of: impl Fn(&T) -> usize,

@@ -1,7 +1,7 @@
-//! Chooses the packs that are looked at together, without reading any.
+//! Chooses the packs that are examined together, without reading any.
 //!
-//! The versions of a chunk are at about the same place of the same file of one job. So packs are sorted by where
-//! the marking first met them, and cut into *lots* that fit in memory.
+//! The versions of a chunk are at about the same offset in the same file of one job. So packs are sorted by where the
+//! mark phase first found them, and split into batches that fit in memory.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -15,7 +15,7 @@ use crate::repo::read::pack_row;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::series;
 
-/// A pack is rewritten only for the sake of at least one part in this many of what is needed of it.
+/// A pack is rewritten only if at least 1/N of its needed bytes can be regrouped.
 pub const WORTHY_PARTS: u64 = 3;
 /// A run of digits in a name is a date if it has this many.
 const DATE_DIGITS: usize = 8;
@@ -44,7 +44,7 @@ pub fn newest(snapshots: &[Snapshot]) -> HashSet<SnapshotId> {
     ids
 }
 
-/// The lots, each in the order of places in files. They have only packs that `may_move`.
+/// Returns the batches, each ordered by path and offset. Includes only packs for which `may_move` is true.
 pub fn find(
     marked: &Marked,
     snapshots: &[Snapshot],
@@ -84,7 +84,7 @@ pub fn find(
         jobs.entry(series(&snapshots[age])).or_default().insert(place, Candidate { age, ..one });
     }
 
-    // Fewer than a segment takes, so that the new packs of a lot are published all at once.
+    // Fewer than a segment takes, so that the new packs of a batch are published all at once.
     let (max_chunks, mut lots) = (Budget::of_process().segment_chunks() / 2, Vec::new());
     for packs in jobs.into_values() {
         let (mut lot, mut chunks) = (Vec::new(), 0);

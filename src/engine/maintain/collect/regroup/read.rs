@@ -1,4 +1,4 @@
-//! Reads the chunks of a lot, to sketch them and to compress them in their new order.
+//! Reads the chunks of a batch, to sketch them and to compress them in their new order.
 
 use std::sync::Mutex;
 
@@ -17,7 +17,7 @@ use crate::pack::reader::PackReader;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::sys::parallel::{self, lock};
 
-/// What one download holds at most: its frames and its blocks.
+/// Maximum memory for one download, counting its frames and its decompressed blocks.
 const DOWNLOAD_BYTES: usize = 12 << 20;
 
 /// The chunks of a new block.
@@ -32,7 +32,7 @@ pub struct LotReader<'a> {
 }
 
 impl LotReader<'_> {
-    /// The chunks of `pack` in storage order, by its own directory. That saves a pass over the index for each lot.
+    /// The chunks of `pack` in storage order, by its own directory. That saves a pass over the index for each batch.
     pub fn chunks_of(&self, pack: &PackRow) -> Result<Vec<Moved>, ReadError> {
         let mut rows = SegmentRows::default();
         rows.add_pack(*pack, &self.indexed.pack_directory(pack)?);
@@ -52,7 +52,7 @@ impl LotReader<'_> {
                 .is_ok()
     }
 
-    /// What `make` makes of the contents of each of `chunks`, which are not verified.
+    /// Applies `make` to the unverified contents of each of `chunks`.
     pub fn map<T: Send>(
         &self,
         chunks: impl Iterator<Item = Location>,

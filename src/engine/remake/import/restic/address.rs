@@ -11,8 +11,8 @@ pub fn translate(typed: &str) -> String {
     }
 }
 
-/// restic's reading of `sftp://HOST/PATH`, where PATH begins at the home directory unless it has a second
-/// slash. Lifeboat's begins at `/`, so both places are worth a look.
+/// restic's reading of `sftp://HOST/PATH`, where PATH begins at the home directory unless it has a second slash.
+/// Lifeboat's begins at `/`, so both paths are tried.
 pub fn in_home(url: &str) -> Option<String> {
     let (server, path) = url.strip_prefix("sftp://")?.split_once('/')?;
     let is_plain = !path.starts_with(['/', '~']) && !path.starts_with("./");

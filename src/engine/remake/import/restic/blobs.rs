@@ -13,9 +13,9 @@ use crate::remake::import::restic::files::{Files, Found, Id, OBJECT_MAX_BYTES};
 use crate::remake::import::restic::seal::OVERHEAD_BYTES;
 use crate::sys::parallel;
 
-/// Blobs at most this far apart are read with one request from a distant store.
+/// Blobs at most this far apart are read with one request from a remote store.
 const GAP_MAX_BYTES: u64 = 512 << 10;
-/// Trees are small and lie together, so a distant store is asked for this much around each.
+/// Trees are small and lie together, so a remote store is asked for this much around each.
 const WINDOW_BYTES: u64 = 2 << 20;
 const WINDOWS_MAX: usize = 64;
 
@@ -39,7 +39,7 @@ struct IndexBlob {
     uncompressed_length: Option<u32>,
 }
 
-/// One place of a blob.
+/// One copy of a blob.
 #[derive(Clone, Copy)]
 struct Row {
     id: Id,
@@ -80,7 +80,7 @@ pub struct Reader {
 }
 
 impl<'a> Blobs<'a> {
-    /// Reads the index. A damaged file of it gets a warning; what is missing because of it shows later.
+    /// Reads the index. A damaged index file causes a warning; the blobs that it listed are reported later as missing.
     pub fn load(files: &'a Files, monitor: &dyn Monitor, threads: usize) -> Result<Self, ImportError> {
         let blobs =
             Mutex::new(Self { files, packs: Vec::new(), rows: Vec::new(), read_bytes: AtomicU64::new(0) });
@@ -134,7 +134,7 @@ impl<'a> Blobs<'a> {
         (Id::of(&plain) == row.id).then(|| plain.into())
     }
 
-    /// Reads one blob, from any of its places.
+    /// Reads one blob, from any of its copies.
     fn read(&self, id: &Id, reader: &mut Reader) -> Found<Bytes> {
         let mut damage = None;
         for row in self.places(id) {
@@ -183,7 +183,7 @@ impl<'a> Blobs<'a> {
         }
         self.read_bytes
             .fetch_add(plain.iter().flatten().map(|plain| plain.len() as u64).sum(), Ordering::Relaxed);
-        // Whatever failed is read alone, which saves its neighbours and tries its other places.
+        // Whatever failed is read alone, which saves its neighbours and tries its other copies.
         let settle = |(id, plain): (&Id, Option<Bytes>)| {
             plain.map_or_else(|| self.read_data(id, reader), |it| Ok(Ok(it)))
         };

@@ -1,7 +1,7 @@
 //! Builds files and trees from the steps of a walk.
 //!
-//! A lost blob becomes a hole, because the rest of a large file is still useful. The entry records the loss,
-//! so a restore names the file and does not end with status 0.
+//! A lost blob becomes a hole, because the rest of a large file is still useful. The entry records the loss, so a
+//! restore names the file and exits with a non-zero status.
 
 use std::collections::HashMap;
 
@@ -22,7 +22,7 @@ use crate::remake::sink::Sink;
 use crate::repo::tree::{ChunkList, Entry, LOST_CONTENTS, LOST_DIRECTORY};
 use crate::text::format;
 
-/// What restic's trees and blobs have become. All of it is stored, as long as no collection has begun.
+/// Maps restic's trees and blobs to stored chunks. Valid until a garbage collection begins.
 #[derive(Default)]
 pub struct Made {
     pub trees: HashMap<Id, (ChunkList, Totals)>,
@@ -80,7 +80,7 @@ impl Build<'_, '_> {
                 return self.take(Step::Known(entry, tree));
             }
             Step::Known(entry, tree) => {
-                // The walk calls a tree known only after it has left it, and steps are taken in order.
+                // The walk reports a tree as known only after leaving it, and steps are applied in order.
                 let (chunks, totals) = self.made.trees.get(&tree).expect("a known tree was made");
                 state.current.totals.add(&entry.name, totals);
                 let entry = Entry { chunks: chunks.clone(), ..entry };

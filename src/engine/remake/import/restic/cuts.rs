@@ -1,9 +1,9 @@
 //! Remembers which chunks each of restic's blobs became, so that a blob is read once, however many snapshots
 //! have it, and a changed file costs only its changed blobs and their neighbours.
 //!
-//! Files are cut exactly as a backup would cut them, so that the first backup after an import stores nothing
-//! again. Chunks therefore span blobs: after each blob some bytes are left over, the *carry*. What comes of a
-//! blob depends on nothing but the carry before it and on whether the file ends, and that is the key here.
+//! Files are cut exactly as a backup would cut them, so that the first backup after an import stores nothing again.
+//! Chunks therefore span blobs: after each blob some bytes are left over, the *carry*. A blob's chunks depend only on
+//! the carry before it and on whether the file ends, so those form the cache key.
 
 use std::collections::{HashMap, HashSet};
 
@@ -76,13 +76,13 @@ impl Cuts {
     }
 }
 
-/// Foresees which blobs [`Cuts`] will not know, so that they can be fetched ahead: those that have never
-/// followed the blob before them. A wrong guess costs time only.
+/// Predicts which blobs [`Cuts`] will not know, so that they can be fetched ahead: those that have never followed the
+/// blob before them. A wrong guess costs time only.
 #[derive(Default)]
 pub struct Seams(HashSet<u64>);
 
 impl Seams {
-    /// Notes the pieces of a file, and says for each whether it will be needed.
+    /// Records the pieces of a file, and returns for each whether it will be needed.
     pub fn needs(&mut self, pieces: &[Piece]) -> Vec<bool> {
         let mut needs = vec![false; pieces.len()];
         let mut before = 0u64;

@@ -57,7 +57,7 @@ impl<'de> Deserialize<'de> for Id {
 /// What was read, or what is wrong with it. The outer error ends the import.
 pub type Found<T> = Result<Result<T, String>, ImportError>;
 
-/// A place that holds a repository of restic.
+/// A restic repository that has not been unlocked yet.
 pub struct Locked(Client);
 
 impl Locked {
@@ -111,7 +111,7 @@ impl Locked {
     }
 }
 
-/// An opened repository of restic.
+/// An unlocked restic repository.
 pub struct Files {
     client: Client,
     pub(super) key: seal::Key,
@@ -168,7 +168,7 @@ fn list(client: &Client, folder: &str) -> Result<Vec<Id>, ImportError> {
         .collect())
 }
 
-/// Tells damage from a store that does not answer or refuses: that may be over tomorrow, so it ends the run.
+/// Separates damage from an unreachable store or denied access. Those may be temporary, so they abort the import.
 fn found(read: Result<Bytes, StoreError>) -> Found<Bytes> {
     match read {
         Ok(bytes) => Ok(Ok(bytes)),

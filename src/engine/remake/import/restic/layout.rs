@@ -15,7 +15,7 @@ use crate::sys::error::show_path;
 use crate::sys::path::absolute;
 
 pub struct Layout {
-    /// The names of the directory that the top of restic's tree is.
+    /// The path components of the directory that restic's root tree represents.
     pub top: Vec<Vec<u8>>,
     /// The sources, as a snapshot's record has them.
     pub sources: Vec<String>,
@@ -87,7 +87,7 @@ fn spelled(name: &[u8]) -> String {
 }
 
 impl Search<'_> {
-    /// True if the tree is what restic makes of `paths` when it runs `depth` names down their way.
+    /// True if the tree is what restic makes of `paths` when its working directory is their first `depth` components.
     fn fits(&mut self, paths: &[Vec<&str>], depth: usize) -> Result<bool, ImportError> {
         if paths.iter().any(|path| path.len() == depth) {
             return Ok(true);

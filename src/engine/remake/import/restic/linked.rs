@@ -100,7 +100,7 @@ impl BlockingStore for LinkedDirectory {
         for entry in entries {
             let name = entry.map_err(|error| self.error(prefix, "list", error))?.file_name();
             let Ok(key) = Key::new(format!("{prefix}{}", name.to_string_lossy())) else { continue };
-            // A link that leads nowhere is listed, so that its reader names it.
+            // A dangling link is listed, so that reading it reports the error.
             found.push(self.stat_now(&key).unwrap_or(ObjectMeta { key, size: 0, modified: None }));
         }
         found.sort_unstable_by(|one, other| one.key.cmp(&other.key));

@@ -63,14 +63,14 @@ pub struct Importer<'a> {
     pub heals: bool,
 }
 
-/// What this run has found out. It holds for one epoch: after that, a collection may have deleted chunks.
+/// Results cached during this run. They are valid for one epoch: after that, a collection may have deleted chunks.
 #[derive(Default)]
 struct Memory {
     epoch: u64,
     seen: Seen,
     made: Made,
     learned: HashSet<Id>,
-    /// The snapshots that were imported with this memory.
+    /// The snapshots that were imported since this cache was created.
     imported: HashSet<Id>,
 }
 
@@ -140,7 +140,7 @@ impl<'a> Importer<'a> {
             let Ok((mut new, _)) = converted else { return Ok(None) };
             let Some(old) = &before else { return Ok(Some(new)) };
             new.tags.clone_from(&old.tags);
-            // With the same root, the old snapshot is whole again. Another needs a snapshot of its own.
+            // With the same root, the old snapshot is complete again. A different root needs a new snapshot.
             let is_better =
                 new.faults < old.faults || (healed.is_some() && new.faults == 0 && new.root != old.root);
             Ok(is_better.then_some(new))

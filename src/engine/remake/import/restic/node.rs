@@ -68,9 +68,9 @@ pub struct Piece {
 
 pub enum Node {
     Directory(Entry, Id),
-    /// Any other entry, with its contents but for the holes.
+    /// Any other entry, with its contents, excluding holes.
     Leaf(Entry, Vec<Piece>),
-    /// What no entry can be made of.
+    /// A node that cannot be converted to an entry.
     Lost {
         name: Vec<u8>,
         why: String,

@@ -1,7 +1,7 @@
 //! Learns from an earlier import which chunks restic's blobs became, so that a later run does not read them.
 //!
-//! Both trees are walked side by side. Only files whose chunks the repository may still rely on are learned,
-//! and whatever cannot be read is passed by: that only means more reading.
+//! Both trees are walked side by side. Only files whose chunks the repository may still rely on are learned, and
+//! whatever cannot be read is skipped: that only means more reading.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,4 @@
-//! Opens what restic has sealed: `IV | AES-256-CTR | Poly1305-AES`, with keys that scrypt derives.
+//! Decrypts restic's objects: `IV | AES-256-CTR | Poly1305-AES`, with keys that scrypt derives.
 
 use aes::cipher::{BlockEncrypt as _, KeyInit as _, KeyIvInit as _, StreamCipher as _};
 use aes::{Aes128, Aes256};

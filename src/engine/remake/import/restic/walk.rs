@@ -1,4 +1,4 @@
-//! Walks the trees of a restic snapshot that no earlier one had, and has their new blobs fetched ahead.
+//! Walks the trees of a restic snapshot that no earlier one had, and prefetches their new blobs.
 
 use std::collections::HashSet;
 use std::thread;
@@ -15,8 +15,8 @@ use crate::remake::import::restic::files::Id;
 use crate::remake::import::restic::node::{Node, Piece, Trees};
 use crate::repo::tree::Entry;
 
-/// The most bytes of blobs, and steps, that one thread fetches for at a time. Small batches keep all threads
-/// busy even with the few changes of one snapshot, but a distant store wants few large requests.
+/// The most bytes of blobs, and steps, that one thread fetches for at a time. Small batches keep all threads busy even
+/// with the few changes of one snapshot, but a remote store needs few large requests.
 const LOCAL_BATCH: (u64, usize) = (1 << 20, 256);
 const DISTANT_BATCH: (u64, usize) = (4 << 20, 4096);
 
@@ -39,7 +39,7 @@ pub enum Step {
     },
 }
 
-/// What earlier walks have met.
+/// State kept from earlier walks.
 #[derive(Default)]
 pub struct Seen {
     pub reader: Trees,

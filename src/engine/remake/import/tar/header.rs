@@ -55,7 +55,7 @@ impl Header {
     }
 
     pub fn path(&self) -> Vec<u8> {
-        // GNU's format, whose mark ends with a space, has other fields in the place of the prefix.
+        // GNU's format, whose magic ends with a space, has other fields in the place of the prefix.
         match self.text(345..500) {
             prefix if self.0[257..].starts_with(b"ustar\0") && !prefix.is_empty() => {
                 [prefix, b"/", self.text(0..100)].concat()
@@ -87,7 +87,7 @@ impl Records {
         Some(())
     }
 
-    /// The last value of `key`; an empty one means that the header's counts.
+    /// The last value of `key`; an empty one means that the header's field applies.
     pub fn get(&self, key: &str) -> Option<&[u8]> {
         let found = self.0.iter().rfind(|(known, _)| known == key.as_bytes());
         found.map(|(_, value)| value.as_slice()).filter(|value| !value.is_empty())

@@ -9,7 +9,7 @@ use crate::remake::import::tar::header::{BLOCK_BYTES, Header, Records, decimal, 
 
 /// Maximum bytes of long names and pax records of one member.
 const RECORDS_MAX_BYTES: u64 = 8 << 20;
-/// Maximum stretches of data in one sparse file.
+/// Maximum data extents in one sparse file.
 const EXTENTS_MAX: usize = 4 << 20;
 /// The records that may stand once for all later members.
 const GLOBAL: [&str; 5] = ["uid", "gid", "uname", "gname", "mtime"];
@@ -20,7 +20,7 @@ pub struct Member {
     pub records: Records,
     /// The length of the file, with its holes.
     pub size: u64,
-    /// Offset and length of each stretch of data. They follow each other in the stream.
+    /// Offset and length of each data extent. They follow each other in the stream.
     pub extents: Vec<(u64, u64)>,
 }
 

@@ -46,8 +46,8 @@ pub struct Archive {
     pub time: Option<Timestamp>,
 }
 
-/// Imports `archive`, unless that was done before; returns the snapshot's time too. `open` gives its bytes,
-/// and is called again if a garbage collection overtakes the import.
+/// Imports `archive`, unless that was done before; returns the snapshot's time too. `open` gives its bytes, and is
+/// called again if a garbage collection invalidates the import.
 pub fn import<'i>(
     repository: Repository,
     archive: &Archive,
@@ -66,7 +66,7 @@ pub fn import<'i>(
             Run { archive, members, sink, context, interrupt, tree, lost, newest }.read()
         })?;
         let identity = snapshot.imported.as_ref().map(|mark| mark.identity.as_str()).unwrap_or_default();
-        // Naming an archive asks for it, so one that was forgotten is imported again.
+        // The user asked for this archive explicitly, so one that was forgotten is imported again.
         let earlier = known.as_good(identity, snapshot.faults);
         read = Some((totals, earlier, snapshot.time));
         Ok(earlier.is_none().then_some(snapshot))

@@ -29,7 +29,7 @@ pub struct Nodes {
     rows: Table<Node>,
     text: Table<u8>,
     /// The nodes by parent and name, with linear probing: each number with [`TAG_BITS`] of its hash below it. They are
-    /// asked at random, so they stay in memory, at about 12 bytes a node.
+    /// accessed randomly, so they stay in memory, at about 12 bytes a node.
     slots: Vec<u64>,
     hasher: RandomState,
 }

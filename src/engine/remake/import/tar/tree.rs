@@ -24,7 +24,7 @@ const UNFIT: &str = "its attributes do not fit into a snapshot";
 
 pub struct Tree {
     nodes: Nodes,
-    /// The directory that the archive's top is.
+    /// The node that the archive's root maps to.
     top: usize,
     top_names: Vec<Vec<u8>>,
     links: u64,

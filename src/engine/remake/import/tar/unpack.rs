@@ -9,7 +9,7 @@ use crate::remake::import::error::ImportError;
 use crate::remake::import::tar::header::{BLOCK_BYTES, Header};
 
 const BUFFER_BYTES: usize = 256 << 10;
-/// Compressors that are not built in, by their marks.
+/// Compressors that are not built in, by their magic numbers.
 const OTHERS: [(&[u8], &str); 4] =
     [(b"\xfd7zXZ\0", "xz"), (b"BZh", "bzip2"), (b"\x04\x22\x4d\x18", "lz4"), (b"LZIP", "lzip")];
 

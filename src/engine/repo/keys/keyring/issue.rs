@@ -96,7 +96,7 @@ impl GenerationKeys {
         Self { number, index: new(), meta: Some(new()), data: Some(new()) }
     }
 
-    /// The public halves, if all three private ones are present.
+    /// The public keys, if all three private ones are present.
     pub fn recipients(&self) -> Option<Generation> {
         Some(Generation {
             number: self.number,

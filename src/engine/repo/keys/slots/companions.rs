@@ -70,7 +70,7 @@ fn is_age_file(body: &[u8]) -> bool {
     end == 43 && rest.starts_with(b"-> ") && line.len() - end > AGE_PAYLOAD_MIN
 }
 
-/// Deletes the companion files of the removed slot `slot`, and what `repair` has kept of it.
+/// Deletes the companion files of the removed slot `slot`, and any copies that `repair` has quarantined.
 pub(super) fn delete_companions(client: &Client, slot: &str) -> Result<(), StoreError> {
     let start = format!("{KEYS_PREFIX}{slot}.");
     let listed = client.list(KEYS_PREFIX)?;
@@ -79,7 +79,8 @@ pub(super) fn delete_companions(client: &Client, slot: &str) -> Result<(), Store
             spare::delete(client, &Key::new(key)?)?;
         }
     }
-    // A slot with a few wrong bytes may still be opened. Credentials that could not keep it cannot delete it.
+    // A slightly damaged slot may still open, so delete quarantined copies too. Credentials that cannot write to the
+    // quarantine cannot delete from it either.
     let start = format!("{ASIDE_PREFIX}{start}");
     for meta in client.list(&format!("{ASIDE_PREFIX}{KEYS_PREFIX}"))? {
         match meta.key.as_str().starts_with(&start).then(|| delete::one(client, &meta.key)) {

@@ -35,20 +35,20 @@ pub struct Contents {
     pub signing_seed: HexSecret,
     /// The root key's certificate for the signing key.
     pub certificate: SignedCertificate,
-    /// The private half of the certificate's recipient, which opens later generations of `keys`. Early slots
-    /// have none: see `early`.
+    /// The private key of the certificate's recipient, which opens later generations of `keys`. Legacy slots have none:
+    /// see `early`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity: Option<IdentityField>,
     /// The dedup secret (64 hexadecimal digits).
     pub dedup_secret: HexSecret,
-    /// The private halves, one entry per generation.
+    /// The private keys, one entry per generation.
     pub keys: Vec<GenerationKeys>,
     /// Seed of the root key; only in a restorer's slot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub root_seed: Option<HexSecret>,
 }
 
-/// The private halves of one generation.
+/// The private keys of one generation.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct GenerationKeys {
     pub number: u32,

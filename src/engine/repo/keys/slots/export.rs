@@ -130,7 +130,7 @@ impl Exported {
         found.finish()
     }
 
-    /// The public halves, as a recreated config would have them.
+    /// The public parameters, as a recreated config would have them.
     pub fn public(&self) -> &PublicHalves {
         &self.public
     }

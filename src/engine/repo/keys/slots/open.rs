@@ -143,7 +143,7 @@ impl Search<'_> {
         Ok(!changed.is_empty())
     }
 
-    /// Tries the spare copies of slots that are damaged or missing in the store.
+    /// Tries the redundant copies of slots that are damaged or missing in the store.
     fn try_spares(&mut self, role: Role) -> Result<(), SlotError> {
         let list = |source| SlotError::List { source: Box::new(source) };
         let mut found = Vec::new();

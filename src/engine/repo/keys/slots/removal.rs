@@ -96,7 +96,7 @@ pub(in crate::repo) fn is_removed(client: &Client, public: &PublicHalves, slot: 
     key.is_ok_and(|key| spare::get_verified(client, &key, limits::SLOT_MAX_BYTES, decode).is_ok())
 }
 
-/// Deletes one leftover of a removed slot, with its spare copy. A `key` outside `keys/` is left alone.
+/// Deletes one leftover of a removed slot, with its redundant copy. A `key` outside `keys/` is left alone.
 pub(crate) fn delete_remnant(client: &Client, key: &Key) -> Result<(), StoreError> {
     if key.as_str().starts_with(KEYS_PREFIX) { spare::delete(client, key) } else { Ok(()) }
 }

@@ -1,8 +1,8 @@
 //! Adds a key slot unless the same one exists, so that a provisioning tool can repeat the command.
 //!
-//! An age file does not tell whom it is for. So the digits in the name of a public key's slot are a keyed
-//! hash of that key and its rights, and the listing shows whether it is there. A passphrase must not be
-//! hashed so cheaply; it is tried on the slots of the same role and label.
+//! An age file does not reveal its recipient. So the digits in the name of a public key's slot are a keyed hash of that
+//! key and its permissions, and the listing shows whether it is there. A passphrase must not be hashed so cheaply; it
+//! is tried on the slots of the same role and label.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -19,11 +19,11 @@ use crate::repo::objects::copies::compare_spare;
 use crate::repo::objects::spare::Pair;
 use crate::repo::open::Repository;
 
-/// Whether a recipient has a slot with certain rights.
+/// Whether a recipient has a slot with the requested permissions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Held {
     Yes(SlotName),
-    /// With the name for a new one.
+    /// Holds the name to use for a new slot.
     No(SlotName),
 }
 
@@ -95,7 +95,7 @@ fn by_opening(
     Ok(Held::No(SlotName::fresh(new.role, new.label)))
 }
 
-/// Whether `slot` is intact, and certified for the rights of `new`.
+/// Whether `slot` is intact, and certified for the host and group of `new`.
 fn is_sound(repository: &Repository, slot: &str, new: &NewSlot<'_>) -> Result<bool, SlotError> {
     let client = repository.client();
     let certificate = match certificate_of(client, &repository.config().public, slot) {

@@ -1,6 +1,6 @@
 //! Snapshots that the ledger has and the store does not list.
 //!
-//! Nobody can tell whether such a one is what a name means, so choosing past it counts as damage.
+//! A name might refer to such a snapshot, so choosing another one counts as damage.
 
 use std::collections::HashSet;
 
@@ -15,7 +15,8 @@ use crate::repo::validity::visible::Visibility;
 use crate::store::client::Client;
 
 impl SnapshotList {
-    /// Does not miss what a person has given up, or what has been collected since the ledger was read.
+    /// Drops from the missing snapshots those whose loss a user has accepted, and those pruned since the ledger was
+    /// read.
     pub(super) fn confirm_missing(mut self, client: &Client, keyring: &Keyring) -> Self {
         if !self.missing.is_empty() {
             let known = damage::published(client, keyring).unwrap_or_default();
@@ -49,7 +50,7 @@ impl SnapshotList {
     pub fn miss_newest(&mut self, is_wanted: impl Fn(&Snapshot) -> bool) {
         let hosts: HashSet<&str> =
             self.snapshots.iter().filter(|one| is_wanted(one)).map(|one| one.host.as_str()).collect();
-        // Nothing may be left of its host.
+        // All snapshots of its host may be missing, in which case the host is unknown.
         let unknown = self.snapshots.iter().all(&is_wanted).then_some(&"unknown");
         let unreadable = |id: &SnapshotId| {
             let host = host_for_key(hosts.iter().find(|host| belongs(host, id)).or(unknown)?);

@@ -1,7 +1,7 @@
 //! Reads the snapshots of a few hosts without listing those of all the others.
 //!
-//! A bucket lists a thousand records a request. Of a long history, the other hosts are therefore only *outlined*: the
-//! note of `prune` names their newest records, and what they have stored since stays unknown.
+//! A bucket lists 1,000 records per request. With a long history, the other hosts are therefore only *outlined*: the
+//! note written by `prune` names their newest records, and any that they have stored since are not seen.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -19,12 +19,12 @@ use crate::store::client::Client;
 /// From this many snapshots on, a history is long: its listing takes more than one request.
 pub const LONG: usize = 1000;
 
-/// What a reader needs of the hosts.
+/// The hosts whose snapshots a reader needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Wanted {
-    /// All records of these.
+    /// The hosts whose records are all needed.
     pub hosts: BTreeSet<String>,
-    /// True if an outline of the others will not do.
+    /// True if the newest snapshots of the other hosts are needed too, so that an outline is not enough.
     pub needs_newest: bool,
 }
 
@@ -66,7 +66,7 @@ impl SnapshotList {
 }
 
 impl RecordReader<'_> {
-    /// Returns false if an outline is not possible, or will not do.
+    /// Returns false if an outline is not possible, or not enough.
     fn outline(
         &mut self,
         now: Timestamp,

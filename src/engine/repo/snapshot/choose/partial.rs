@@ -1,7 +1,7 @@
-//! Reads only the records that a choice depends on, where there are many.
+//! In a large repository, reads only the snapshot records that a choice depends on.
 //!
-//! Those of other hosts do not matter to a name with a host, and those that have been superseded do not matter to
-//! `latest`. Whatever is unusual about the newest records of a host brings in all of them.
+//! A name with a host does not depend on other hosts' records, and `latest` does not depend on superseded ones. If
+//! anything is unusual about a host's newest records, all of its records are read.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -40,8 +40,8 @@ pub fn may_be_latest(snapshots: &[&Snapshot]) -> BTreeSet<SnapshotId> {
 }
 
 impl SnapshotList {
-    /// Like [`Self::read_for`], but may leave out what `name` cannot mean. If the choice fails, only the whole list
-    /// tells why.
+    /// Like [`Self::read_for`], but may leave out snapshots that `name` cannot refer to. If the choice fails, read the
+    /// full list to find out why.
     pub fn read_to_choose(
         client: &Client,
         keyring: &Keyring,
@@ -68,14 +68,15 @@ impl SnapshotList {
         Ok(list)
     }
 
-    /// At least all snapshots of `hosts`; without any, all.
+    /// Reads at least all snapshots of `hosts`, or of every host if `hosts` is empty.
     pub fn read_hosts(client: &Client, keyring: &Keyring, hosts: &[String]) -> Result<Self, SnapshotError> {
         let mut reader = RecordReader::open(client, keyring, hosts)?;
         reader.read(|_, _| true)?;
         Ok(reader.finish())
     }
 
-    /// At least the newest snapshots of every host, and all of the hosts that `select` picks by these.
+    /// Reads at least the newest snapshots of every host, passes them to `select`, and reads all snapshots of the hosts
+    /// that it returns.
     pub fn read_selected(
         client: &Client,
         keyring: &Keyring,
@@ -115,7 +116,7 @@ impl<'a> RecordReader<'a> {
         Ok(reader)
     }
 
-    /// Lists at least the records of `hosts`; without any, all.
+    /// Lists at least the records of `hosts`, or of every host if `hosts` is empty.
     pub fn list(&mut self, hosts: &[String]) -> Result<(), SnapshotError> {
         let (client, keyring) = (self.client, self.keyring);
         let hosts: BTreeSet<String> = hosts.iter().map(|host| host_for_key(name::plain(host))).collect();
@@ -126,7 +127,7 @@ impl<'a> RecordReader<'a> {
             None => {
                 let mut all = listing::stored(client, keyring)?;
                 let is_narrowed = !hosts.is_empty() && all.len() >= MANY;
-                // A share that ignores case lists a folder as it was first spelled.
+                // A case-insensitive share lists a folder with the case in which it was created.
                 let is_wanted =
                     |host: &str| !is_narrowed || hosts.iter().any(|own| own.eq_ignore_ascii_case(host));
                 snapshot::keep_records(&mut all);
@@ -205,7 +206,7 @@ impl<'a> RecordReader<'a> {
         let named = || self.unread.iter().filter_map(|meta| parse_key(meta.key.as_str()));
         let unread: HashSet<SnapshotId> = named().map(|(_, id)| id).collect();
         let unread_hosts: BTreeSet<&str> = named().map(|(host, _)| host).collect();
-        // The ids of a host all end alike.
+        // All ids of one host have the same last four bytes.
         let listed =
             self.listed.iter().filter(|entry| !self.outlined.contains(&entry.host)).map(|entry| entry.id);
         let hosts = self.only.iter().flatten().map(|host| snapshot::id_of(host, [0; 12]));
@@ -226,7 +227,8 @@ impl<'a> RecordReader<'a> {
     }
 }
 
-/// The records of `hosts`. `None` if an id is not its host's own: only the whole listing shows whose it is.
+/// The records of `hosts`. `None` if an id lacks its host's hash, because only a full listing shows which host it
+/// belongs to.
 pub(super) fn list_folders(
     client: &Client,
     keyring: &Keyring,
